@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/largestore"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -119,7 +119,7 @@ func (s *largeStore) syncAll() error {
 
 // runOpenings opens a cleanly stopped store after each kind of stop.
 func (s *largeStore) runOpenings() {
-	require.NoError(s.b, os.RemoveAll(filepath.Join(s.dir, config.MarkerFile))) // RocketMQ leaves no marker
+	require.NoError(s.b, os.RemoveAll(filepath.Join(s.dir, layout.Marker))) // RocketMQ leaves no marker
 	s.measure("open-foreign", s.open)
 	require.NoError(s.b, s.close())
 

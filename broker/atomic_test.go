@@ -10,7 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -27,7 +26,7 @@ func TestNoRequestChangesTheProgressInBatchTrailers(t *testing.T) {
 	o := small("5.3")
 	var topics config.Topics // an earlier release creates the topic for any producer
 	topics.Table.Set(names.BatchTopic, config.NewTopic(names.BatchTopic))
-	require.NoError(t, config.Save[mappedfile.File](o.Store.FS, &topics))
+	require.NoError(t, config.Save(o.Store.FS, &topics))
 	inWorld(t, o, func(t *testing.T, w *world) {
 		const topic, group = names.BatchTopic, names.BatchGroup
 		w.commitBatch()

@@ -65,7 +65,7 @@ func TestARestartKeepsEverything(t *testing.T) {
 			before := w.broker.Stats()
 			w.stop()
 			var topics config.Topics
-			_, err := config.Load[mappedfile.File](w.opts.Store.FS, &topics)
+			_, err := config.Load(w.opts.Store.FS, &topics)
 			require.NoError(t, err)
 			made, ok := topics.Table.Get("T")
 			require.True(t, ok)

@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
@@ -74,7 +73,7 @@ func TestANewGroupIsSavedBeforeItsFirstRetryOrAfterASecond(t *testing.T) {
 			event(p)
 			topics, groups := new(config.Topics), new(config.SubscriptionGroups)
 			for _, table := range []config.Table{topics, groups} {
-				_, err := config.Load[mappedfile.File](w.opts.Store.FS, table)
+				_, err := config.Load(w.opts.Store.FS, table)
 				require.NoError(t, err)
 			}
 			_, hasTopic := topics.Table.Get("%RETRY%g")

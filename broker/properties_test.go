@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -98,7 +98,7 @@ func TestOnlyTheSettingChangesTheRecordedKeepUnconsumedUnderStorectl(t *testing.
 		b, err := broker.New(t.Context(), &o)
 		require.NoError(t, err)
 		require.NoError(t, b.Shutdown(t.Context()))
-		marker, err := config.LoadMarker[mappedfile.File](o.Store.FS)
+		marker, err := ownfile.LoadMarker(o.Store.FS)
 		require.NoError(t, err)
 		require.Equal(t, step.want, marker.KeepUnconsumed, step.text)
 		require.Equal(t, step.refuses, marker.RefuseWhenFull, step.text)

@@ -37,7 +37,7 @@ func Topics(fsys mappedfile.FS) (names []string, _ error) {
 	e, err := entryOf(fsys, table.File())
 	safeToOpen := e == nil || isFile(e)
 	if err == nil && safeToOpen {
-		fallback, err = config.Load[mappedfile.File](fsys, &table)
+		fallback, err = config.Load(fsys, &table)
 	}
 	if _, damaged := errors.AsType[*config.DamageError](err); err != nil && !damaged && !errors.Is(err, fs.ErrPermission) {
 		return nil, err // only a broker needs a sound table, and it reports the others

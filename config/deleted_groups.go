@@ -1,7 +1,5 @@
 package config
 
-import "slices"
-
 const deletedGroups = "rocketstoreDeleted"
 
 func (g *SubscriptionGroups) decodeDeleted() error {
@@ -19,7 +17,7 @@ func (g *SubscriptionGroups) decodeDeleted() error {
 // encodeDeleted sets our own member only if it has entries, so that other files stay as RocketMQ writes them.
 func (g *SubscriptionGroups) encodeDeleted(to *value) {
 	if g.Deleted.Len() == 0 {
-		to.members = slices.DeleteFunc(to.members, func(m member) bool { return m.name == deletedGroups })
+		to.remove(deletedGroups)
 		return
 	}
 	table := value{kind: object}

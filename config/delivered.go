@@ -42,8 +42,7 @@ func (d *DelayOffsets) decodeDelivered() {
 		}
 		d.Delivered.Set(int32(level), e)
 	}
-	d.read = d.read.clone()
-	d.read.members = slices.DeleteFunc(d.read.members, func(m member) bool { return m.name == deliveredMember })
+	d.read.remove(deliveredMember)
 }
 
 // encodeDelivered adds deliveredMember, unless it would be empty.

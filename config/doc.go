@@ -15,13 +15,11 @@
 //	lmqConsumerOffset.json    ConsumerOffsets of a broker with enableLmq
 //	delayOffset.json          DelayOffsets
 //	messageRequestMode.json   RequestModes
-//	rocketstore.json          Marker; RocketMQ ignores it
-//	rocketstoreCreators.json  Creators; RocketMQ ignores it
-//	rocketstoreLocks.json     QueueLocks; RocketMQ ignores it
-//	rocketstoreQueues.json    IdleQueues; RocketMQ ignores it
 //	NAME.bak                  the previous readable content
 //	NAME.unreadable-CHECKSUM  unreadable content that Save replaced
 //	NAME.tmp                  a file being written
+//
+// The files whose names begin with rocketstore are not RocketMQ's. docs/reference/formats.md describes them.
 //
 // # Format
 //

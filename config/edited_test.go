@@ -11,7 +11,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -110,10 +109,10 @@ func TestAMistakeInAnEditIsAnErrorDespiteTheBackup(t *testing.T) {
 	} {
 		fsys, table := memfs.New(), new(config.DelayOffsets)
 		write(t, fsys, table.File(), content)
-		require.False(t, config.BackupReadable[mappedfile.File](fsys, table.File()))
+		require.False(t, config.BackupReadable(fsys, table.File()))
 		write(t, fsys, table.File()+".bak", oldOffsets)
-		require.True(t, config.BackupReadable[mappedfile.File](fsys, table.File()))
-		_, err := config.Load[mappedfile.File](fsys, table)
+		require.True(t, config.BackupReadable(fsys, table.File()))
+		_, err := config.Load(fsys, table)
 		require.ErrorContains(t, err, "correct the file, or remove it to use the older config/delayOffset.json.bak", content)
 		require.Regexp(t, place, err.Error())
 		require.Zero(t, table.Table.Len())
@@ -130,7 +129,7 @@ func TestAFileCutAnywhereFallsBackAndIsKept(t *testing.T) {
 		write(t, fsys, topics.File()+".bak", whole)
 		require.Error(t, config.CheckSyntax(topics.File(), []byte(whole[:n])))
 		require.NotNil(t, load(t, fsys, topics))
-		require.NoError(t, config.SaveChanges[mappedfile.File](fsys, topics))
+		require.NoError(t, config.SaveChanges(fsys, topics))
 		requireText(t, whole, read(t, fsys, topics.File()))
 		entries, err := fsys.ReadDir("config")
 		require.NoError(t, err)
@@ -146,16 +145,16 @@ func TestAnUnchangedTableDoesNotUndoALaterEdit(t *testing.T) {
 	load(t, fsys, table)
 	const edited = `{offsetTable:{1:0}}`
 	write(t, fsys, table.File(), edited)
-	require.NoError(t, config.SaveChanges[mappedfile.File](fsys, config.Freeze(table)))
+	require.NoError(t, config.SaveChanges(fsys, config.Freeze(table)))
 	requireText(t, edited, read(t, fsys, table.File()))
 
 	table.Table.Set(1, 4)
-	require.NoError(t, config.SaveChanges[mappedfile.File](fsys, config.Freeze(table)))
+	require.NoError(t, config.SaveChanges(fsys, config.Freeze(table)))
 	requireText(t, goodOffsets, read(t, fsys, table.File()))
 	requireText(t, edited, read(t, fsys, table.File()+".bak"))
 
 	table.Table.Set(1, 3)
-	require.NoError(t, config.SaveChanges[mappedfile.File](fsys, config.Freeze(table)))
+	require.NoError(t, config.SaveChanges(fsys, config.Freeze(table)))
 	requireText(t, oldOffsets, read(t, fsys, table.File()))
 }
 
@@ -165,12 +164,4 @@ func TestLacksTableSeesAMistypedName(t *testing.T) {
 		require.NoError(t, config.Decode([]byte(content), &table))
 		require.Equal(t, want, table.LacksTable(), content)
 	}
-}
-
-func TestAnEditedMarkerIsRead(t *testing.T) {
-	fsys := memfs.New()
-	write(t, fsys, config.MarkerFile, toUTF16(binary.LittleEndian, "\uFEFF{dialect:'5.3', // moved\r\nsegmentSize:'4096',clean:{logEnd:7.0,fingerprint:'9'},}"))
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
-	require.NoError(t, err)
-	require.Equal(t, &config.Marker{Dialect: "5.3", SegmentSize: 4096, Clean: &config.CleanStop{LogEnd: 7, Fingerprint: 9}}, marker)
 }

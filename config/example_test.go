@@ -5,21 +5,20 @@ import (
 	"log"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
 func ExampleLoad() {
 	fsys := memfs.New()
 	var offsets config.ConsumerOffsets
-	notice, err := config.Load[mappedfile.File](fsys, &offsets)
+	notice, err := config.Load(fsys, &offsets)
 	fmt.Println(notice == nil, err, offsets.Table.Len()) // neither file nor backup: empty
 
 	offsets.Set("TopicTest", "group", 0, 5)
-	fmt.Println(config.Save[mappedfile.File](fsys, &offsets))
+	fmt.Println(config.Save(fsys, &offsets))
 
 	var again config.ConsumerOffsets
-	_, err = config.Load[mappedfile.File](fsys, &again)
+	_, err = config.Load(fsys, &again)
 	offset, ok := again.At("TopicTest", "group", 0)
 	fmt.Println(offset, ok, err)
 	// Output:
@@ -46,11 +45,11 @@ func ExampleFreeze() {
 	offsets.Set("Orders", "readers", 0, 7)
 	asItIs := config.Freeze(offsets)
 	offsets.Set("Orders", "readers", 0, 8) // by somebody else, meanwhile
-	if err := config.Save[mappedfile.File](disk, asItIs); err != nil {
+	if err := config.Save(disk, asItIs); err != nil {
 		log.Fatal(err)
 	}
 	read := &config.ConsumerOffsets{}
-	if _, err := config.Load[mappedfile.File](disk, read); err != nil {
+	if _, err := config.Load(disk, read); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(read.At("Orders", "readers", 0))

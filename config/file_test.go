@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,14 +58,14 @@ func requireText(t testing.TB, want, got string) {
 
 func load(t testing.TB, fsys mappedfile.FS, table config.Table) *config.Notice {
 	t.Helper()
-	notice, err := config.Load[mappedfile.File](fsys, table)
+	notice, err := config.Load(fsys, table)
 	require.NoError(t, err)
 	return notice
 }
 
 func save(t testing.TB, fsys mappedfile.FS, table config.Table) {
 	t.Helper()
-	require.NoError(t, config.Save[mappedfile.File](fsys, table))
+	require.NoError(t, config.Save(fsys, table))
 }
 
 // The case says for each of three damaged files whether the .bak is used or the file is refused by name.
@@ -84,7 +83,7 @@ func TestFilesDamagedByAPowerCut(t *testing.T) {
 	fsys := open(t, c.Store)
 	for _, want := range expect.Results {
 		table := tableOf(want.File)
-		notice, err := config.Load[mappedfile.File](fsys, table)
+		notice, err := config.Load(fsys, table)
 		if want.Error != nil {
 			require.Error(t, err)
 			damage, ok := errors.AsType[*config.DamageError](err)
@@ -161,7 +160,7 @@ func TestLoadFallsBackToTheBackup(t *testing.T) {
 			}
 			var table config.DelayOffsets
 			table.Table.Set(9, 9)
-			notice, err := config.Load[mappedfile.File](fsys, &table)
+			notice, err := config.Load(fsys, &table)
 			if tt.errs != nil {
 				for _, text := range tt.errs {
 					require.ErrorContains(t, err, text)
@@ -193,7 +192,7 @@ func TestReadErrorIsNotTakenForDamage(t *testing.T) {
 	fsys := crashfs.New(inner)
 	broken := errors.New("input/output error")
 	fsys.Fail(crashfs.OpOpen, "config/delayOffset.json", broken)
-	_, err := config.Load[mappedfile.File](fsys, new(config.DelayOffsets))
+	_, err := config.Load(fsys, new(config.DelayOffsets))
 	require.ErrorIs(t, err, broken)
 }
 
@@ -217,7 +216,7 @@ func TestSaveDoesNotReplaceAGoodBackupByADamagedFile(t *testing.T) {
 		write(t, fsys, "config/delayOffset.json", damaged)
 		write(t, fsys, "config/delayOffset.json.bak", oldOffsets)
 		var table config.DelayOffsets
-		notice, err := config.Load[mappedfile.File](fsys, &table)
+		notice, err := config.Load(fsys, &table)
 		require.True(t, notice != nil || err != nil)
 		table.Table.Set(1, 4)
 		save(t, fsys, &table)
@@ -238,7 +237,7 @@ func TestSaveSurvivesPowerCuts(t *testing.T) {
 		fsys.CrashAfter(n)
 		var table config.DelayOffsets
 		table.Table.Set(1, 4)
-		err := config.Save[mappedfile.File](fsys, &table)
+		err := config.Save(fsys, &table)
 		for image := range fsys.Images(500) {
 			var found config.DelayOffsets
 			require.Nil(t, load(t, image.FS, &found), "step %d", n)
@@ -276,11 +275,11 @@ func TestPowerCutsShowAMissingSync(t *testing.T) {
 		fsys.Ignore(op, "")
 		var table config.DelayOffsets
 		table.Table.Set(1, 4)
-		require.NoError(t, config.Save[mappedfile.File](fsys, &table))
+		require.NoError(t, config.Save(fsys, &table))
 		wrong := 0
 		for image := range fsys.Images(2000) {
 			var found config.DelayOffsets
-			notice, err := config.Load[mappedfile.File](image.FS, &found)
+			notice, err := config.Load(image.FS, &found)
 			if offset, _ := found.Table.Get(1); err != nil || notice != nil || offset != 4 {
 				wrong++
 			}
@@ -296,27 +295,6 @@ func TestSaveFailsWhenTheDiskDoes(t *testing.T) {
 		fsys.Fail(op, "", broken)
 		var table config.DelayOffsets
 		table.Table.Set(1, 4)
-		require.ErrorIs(t, config.Save[mappedfile.File](fsys, &table), broken)
-	}
-}
-
-func TestMarkerComesBack(t *testing.T) {
-	fsys := memfs.New()
-	_, err := config.LoadMarker[mappedfile.File](fsys)
-	require.ErrorIs(t, err, fs.ErrNotExist)
-	want := &config.Marker{
-		Dialect: "4.9", TransactionEngine: "half topic", SegmentSize: 65536, QueueSegmentSize: 1000, IndexSlots: 50, IndexEntries: 40,
-		Clean: &config.CleanStop{LogEnd: 1 << 40, LastRecord: 77, Fingerprint: 1<<64 - 1, Dispatched: -1, Index: &config.IndexMark{File: "20261130163057383", Header: make([]byte, 40), Sum: 1<<64 - 2, State: []byte{1, 2}}},
-	}
-	require.NoError(t, config.SaveMarker[mappedfile.File](fsys, want))
-	got, err := config.LoadMarker[mappedfile.File](fsys)
-	require.NoError(t, err)
-	require.Equal(t, want, got)
-	require.True(t, json.Valid([]byte(read(t, fsys, config.MarkerFile))))
-
-	for _, damaged := range []string{"", "\x00\x00", "{\"dialect\":", strings.Repeat("x", 2<<20)} {
-		write(t, fsys, config.MarkerFile, damaged)
-		_, err = config.LoadMarker[mappedfile.File](fsys)
-		require.ErrorIs(t, err, fs.ErrNotExist, "an unreadable marker counts as missing")
+		require.ErrorIs(t, config.Save(fsys, &table), broken)
 	}
 }

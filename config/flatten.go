@@ -23,7 +23,7 @@ func Values(name string, b []byte) (map[string]string, error) {
 	if !v.flatten("", out) {
 		return nil, damage(name, fmt.Errorf("more than %d values", maxValues))
 	}
-	delete(out, fenceName) // no setting: a member and its copy are equal
+	delete(out, memberNote) // no setting: a member and its copy are equal
 	return out, nil
 }
 

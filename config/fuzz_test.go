@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 )
 
 func FuzzParse(f *testing.F) {
@@ -26,9 +27,9 @@ func FuzzParse(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, string(once), string(twice))
 		for _, table := range []config.Table{
-			new(config.Topics), new(config.SubscriptionGroups), new(config.ConsumerOffsets), new(config.DelayOffsets), new(config.QueueLocks), new(config.RequestModes),
-			new(config.Creators),
-			new(config.Restored),
+			new(config.Topics), new(config.SubscriptionGroups), new(config.ConsumerOffsets), new(config.DelayOffsets), new(ownfile.QueueLocks), new(config.RequestModes),
+			new(ownfile.Creators),
+			new(ownfile.Restored),
 		} {
 			if config.Decode(b, table) != nil {
 				continue

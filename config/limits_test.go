@@ -8,7 +8,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -24,7 +23,7 @@ func TestMillionsOfOffsetsAreReadAgain(t *testing.T) {
 	for g := range groups {
 		saved.Table.Set(fmt.Sprint("Orders@group", g), offsets)
 	}
-	require.NoError(t, config.Save[mappedfile.File](fsys, saved))
+	require.NoError(t, config.Save(fsys, saved))
 	read := new(config.ConsumerOffsets)
 	require.Nil(t, load(t, fsys, read))
 	require.Equal(t, groups, read.Table.Len())
@@ -35,7 +34,7 @@ func TestMillionsOfOffsetsAreReadAgain(t *testing.T) {
 func TestATableThatCannotBeReadAgainIsNotSaved(t *testing.T) {
 	fsys, table := memfs.New(), config.ManyValues()
 	write(t, fsys, table.File(), goodOffsets)
-	err := config.Save[mappedfile.File](fsys, table)
+	err := config.Save(fsys, table)
 	require.ErrorIs(t, err, config.ErrTooLarge)
 	require.ErrorContains(t, err, "config/consumerOffset.json was not changed")
 	requireText(t, goodOffsets, read(t, fsys, table.File()))

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // The two files that can hold [ConsumerOffsets]. A RocketMQ broker keeps the offsets of all groups in one of them.
@@ -22,7 +23,7 @@ const lmqTable = "lmqOffsetTable"
 func (c *ConsumerOffsets) Ignored() string { return c.ignored }
 
 // loadConsumerOffsets chooses one of the two files, as described at ConsumerOffsets.Prefer, and loads it.
-func loadConsumerOffsets[F File](fsys FS[F], c *ConsumerOffsets) (*Notice, error) {
+func loadConsumerOffsets[F mappedfile.File](fsys FS[F], c *ConsumerOffsets) (*Notice, error) {
 	hasLMQ := existsOrBackup(fsys, LMQOffsetsFile)
 	hasBoth := hasLMQ && existsOrBackup(fsys, ConsumerOffsetsFile)
 	plainWins := hasBoth && c.Prefer == ConsumerOffsetsFile
@@ -57,7 +58,7 @@ func offsetsFile(lmq bool) string {
 }
 
 // existsOrBackup reports whether a file or its .bak exists. A file that cannot be opened counts, so that loading reports the error.
-func existsOrBackup[F File](fsys FS[F], name string) bool {
+func existsOrBackup[F mappedfile.File](fsys FS[F], name string) bool {
 	for _, name := range []string{name, backup(name)} {
 		if there, err := safefile.Exists[F](fsys, name); there || err != nil {
 			return true

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // BackupUsed is the kind of [Notice] for a missing or damaged file whose .bak was loaded instead.
@@ -51,14 +52,14 @@ func backup(name string) string { return name + layout.Backup }
 // If the file is missing or looks like the result of a crash, Load reads the .bak and returns a notice. Any other fault
 // is probably a mistake in an edit, which the older .bak would undo. For such a fault, and if there is no good .bak, Load
 // returns a [*DamageError] and leaves the table empty.
-func Load[F File](fsys FS[F], t Table) (*Notice, error) {
+func Load[F mappedfile.File](fsys FS[F], t Table) (*Notice, error) {
 	if offsets, ok := t.(*ConsumerOffsets); ok {
 		return loadConsumerOffsets(fsys, offsets)
 	}
 	return loadWithBackup(fsys, t)
 }
 
-func loadWithBackup[F File](fsys FS[F], t Table) (*Notice, error) {
+func loadWithBackup[F mappedfile.File](fsys FS[F], t Table) (*Notice, error) {
 	name := t.File()
 	content, err := loadFile(fsys, name, t)
 	if err == nil {
@@ -93,7 +94,7 @@ func loadWithBackup[F File](fsys FS[F], t Table) (*Notice, error) {
 }
 
 // loadFile fills a table from the named file, or leaves it empty. It also returns content that it could not decode.
-func loadFile[F File](fsys FS[F], name string, t Table) (content []byte, err error) {
+func loadFile[F mappedfile.File](fsys FS[F], name string, t Table) (content []byte, err error) {
 	t.reset()
 	if content, err = readFile(fsys, name, maxFile); err != nil {
 		return nil, err
@@ -122,12 +123,11 @@ func looksTorn(content []byte, err error) bool {
 	return errors.Is(err, fastjson.ErrTrailingText) && bytes.HasSuffix(tail, []byte("}"))
 }
 
-// BackupReadable reports whether the named file is a [Table] with a .bak that can be loaded.
-func BackupReadable[F File](fsys FS[F], name string) bool {
-	for _, t := range []Table{
-		new(Topics), new(SubscriptionGroups), new(ConsumerOffsets), &ConsumerOffsets{lmq: true}, new(DelayOffsets), new(QueueLocks),
-		new(RequestModes), new(Creators),
-	} {
+// BackupReadable reports whether the named file is a [Table] with a .bak that can be loaded. It knows RocketMQ's tables,
+// and the extra ones given.
+func BackupReadable(fsys mappedfile.FS, name string, extra ...Table) bool {
+	known := []Table{new(Topics), new(SubscriptionGroups), new(ConsumerOffsets), &ConsumerOffsets{lmq: true}, new(DelayOffsets), new(RequestModes)}
+	for _, t := range append(known, extra...) {
 		if t.File() == name {
 			_, err := loadFile(fsys, backup(name), t)
 			return err == nil
@@ -151,4 +151,15 @@ func CheckSyntax(name string, content []byte) error {
 		return damage(name, err)
 	}
 	return nil
+}
+
+// Decode fills a table from the text of its file, or from a broker's response. After an error the table is empty.
+//
+// A 5.x broker sends its static topic mappings with its topics. Decode drops them, because they belong to another file.
+func Decode(text []byte, t Table) error {
+	err := decodeTable(text, t)
+	if topics, ok := t.(*Topics); ok {
+		topics.read.remove("mappingDataVersion", "topicQueueMappingDetailMap", "topicQueueMappingInfoMap")
+	}
+	return err
 }

@@ -1,12 +1,15 @@
 package config
 
 import (
+	"cmp"
+	"encoding/json"
 	"iter"
+	"maps"
 	"slices"
 )
 
 // Map is a map that keeps its keys in insertion order. The zero value is empty.
-type Map[K comparable, V any] struct {
+type Map[K cmp.Ordered, V any] struct {
 	keys    []K
 	values  map[K]V
 	deleted int // counts removed keys; while it stays the same, keys only grows
@@ -62,4 +65,26 @@ func (m *Map[K, V]) All() iter.Seq2[K, V] {
 			}
 		}
 	}
+}
+
+// MarshalJSON returns an object with sorted keys.
+func (m *Map[K, V]) MarshalJSON() ([]byte, error) {
+	if m.values == nil {
+		return []byte("{}"), nil
+	}
+	return json.Marshal(m.values)
+}
+
+// UnmarshalJSON sets the members of an object, in the order of their keys. It skips those that are null.
+func (m *Map[K, V]) UnmarshalJSON(data []byte) error {
+	var members map[K]*V
+	if err := json.Unmarshal(data, &members); err != nil {
+		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(members)) {
+		if v := members[key]; v != nil {
+			m.Set(key, *v)
+		}
+	}
+	return nil
 }

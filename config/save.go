@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // ErrTooLarge means that a table was not saved because its file would exceed the limits of [Load].
@@ -22,15 +23,14 @@ type checksum = [sha256.Size]byte
 // Readable previous content moves to NAME.bak. Unreadable content never replaces the .bak; it moves to
 // NAME.unreadable-CHECKSUM, so that no edit is lost. If [Load] could not read the new file, Save changes nothing and
 // returns [ErrTooLarge].
-func Save[F File](fsys FS[F], t Table) error { return save(fsys, t, false) }
+func Save[F mappedfile.File](fsys FS[F], t Table) error { return save(fsys, t, false) }
 
 // SaveChanges is like [Save] for a table that was loaded from fsys. If the table has not changed since it was loaded or
 // saved, SaveChanges keeps a file that somebody has edited in the meantime.
-func SaveChanges[F File](fsys FS[F], t Table) error { return save(fsys, t, true) }
+func SaveChanges(fsys mappedfile.FS, t Table) error { return save(fsys, t, true) }
 
-func save[F File](fsys FS[F], t Table, keepEdit bool) error {
+func save[F mappedfile.File](fsys FS[F], t Table, keepEdit bool) error {
 	v := t.encode()
-	setFence(fsys, t, &v)
 	content := format(&v)
 	if err := checkLimits(t.File(), &v, len(content)); err != nil {
 		return err
@@ -47,7 +47,7 @@ func save[F File](fsys FS[F], t Table, keepEdit bool) error {
 
 // update preserves the previous content of a table's file and then replaces the file, if necessary. last is the
 // checksum of what was last loaded or saved.
-func update[F File](fsys FS[F], t Table, content []byte, last checksum, keepEdit bool) error {
+func update[F mappedfile.File](fsys FS[F], t Table, content []byte, last checksum, keepEdit bool) error {
 	name := t.File()
 	old, err := readFile(fsys, name, maxFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -61,13 +61,6 @@ func update[F File](fsys FS[F], t Table, content []byte, last checksum, keepEdit
 			return err
 		}
 		return fsys.SyncDir(".")
-	case gainsFence(t, old, content):
-		// The backup needs the fence too, or the first release would use the backup. It goes first, because this case
-		// does not recur once the file has the fence.
-		if err := replaceFile(fsys, backup(name), content); err != nil {
-			return err
-		}
-		return replaceFile(fsys, name, content)
 	case checkNotBlank(old) != nil:
 		return replaceFile(fsys, name, content)
 	}
@@ -139,3 +132,10 @@ type frozen struct {
 }
 
 func (f frozen) encode() value { return f.v }
+
+// Text returns the text that [Save] would write for a table, or [ErrTooLarge].
+func Text(t Table) ([]byte, error) {
+	v := t.encode()
+	text := format(&v)
+	return text, checkLimits(t.File(), &v, len(text))
+}

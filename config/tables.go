@@ -7,8 +7,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
-// Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets], [*RequestModes], [*QueueLocks]
-// or [*Restored].
+// Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets], [*RequestModes]
+// or [*Extra].
 type Table interface {
 	// File returns the table's slash-separated path inside the store directory.
 	File() string
@@ -274,6 +274,9 @@ type DelayOffsets struct {
 	Delivered Map[int32, Delivered]
 }
 
+// memberNote is a text that members of a broker group put into this file until v0.5.0. It means nothing, and the next save drops it.
+const memberNote = "memberOfGroup"
+
 // File returns "config/delayOffset.json".
 func (d *DelayOffsets) File() string { return layout.DelayOffsets }
 
@@ -287,6 +290,7 @@ func (d *DelayOffsets) decode(v *value) error {
 		return err
 	}
 	d.decodeDelivered()
+	d.read.remove(memberNote)
 	if table == nil {
 		return nil
 	}

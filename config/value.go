@@ -100,6 +100,11 @@ func (v *value) set(name string, to value) {
 	v.members = append(v.members, member{name: name, value: to})
 }
 
+// remove deletes the named members.
+func (v *value) remove(names ...string) {
+	v.members = slices.DeleteFunc(v.members, func(m member) bool { return slices.Contains(names, m.name) })
+}
+
 // sort orders the members by name, as fastjson does for the fields of a Java object.
 func (v *value) sort() {
 	for i := 1; i < len(v.members); i++ {

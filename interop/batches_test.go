@@ -86,7 +86,7 @@ func serveBatches(t *testing.T, l wireLine) {
 	<-broker.gone
 
 	var saved config.ConsumerOffsets
-	_, err := config.Load[mappedfile.File](mappedfile.IOFS(os.DirFS(s.Dir)), &saved)
+	_, err := config.Load(mappedfile.IOFS(os.DirFS(s.Dir)), &saved)
 	require.NoError(t, err)
 	offset, _ := saved.At(torn.In, torn.Group, 0)
 	t.Log("the broker left the group at", offset)

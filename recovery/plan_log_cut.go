@@ -18,7 +18,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // cutsByChoice reports whether good records are cut because OnDamage says so.
@@ -96,7 +95,7 @@ func (p *logPlanner) planCut(ctx context.Context, req cut.Request) (err error) {
 	if req.Tables == nil {
 		req.Tables = progress.New(p.Derive.Dialect.Name, "")
 		for _, t := range req.Tables.Files() {
-			if _, err := config.Load[mappedfile.File](p.FS, t); err != nil {
+			if _, err := config.Load(p.FS, t); err != nil {
 				return err
 			}
 		}
@@ -126,7 +125,7 @@ func (r *runner) takeBack() error {
 	changed, err := cutPlan.Apply()
 	for _, t := range cutPlan.Tables.Files() {
 		if err == nil && changed {
-			err = config.SaveChanges[mappedfile.File](r.FS, t)
+			err = config.SaveChanges(r.FS, t)
 		}
 	}
 	if err != nil {
@@ -134,7 +133,7 @@ func (r *runner) takeBack() error {
 	}
 	topics, err := cutPlan.Topics(r.Derive.Dialect.Name)
 	if topics != nil {
-		err = config.Save[mappedfile.File](r.FS, topics)
+		err = config.Save(r.FS, topics)
 	}
 	if err != nil || !r.d.cutsArchives {
 		return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -62,7 +62,7 @@ func TestAClockThatWentBackDoesNotMakeRecordsStale(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			fsys, log, damaged := clockWentBack(t, c.damagedByte)
 			if !c.ours {
-				require.NoError(t, fsys.Remove(config.MarkerFile))
+				require.NoError(t, fsys.Remove(layout.Marker))
 			}
 			_, err := startWith(t, fsys, recovery.Refuse)
 			var refused *recovery.RefusedError
@@ -81,7 +81,7 @@ func TestAClockThatWentBackDoesNotMakeRecordsStale(t *testing.T) {
 // In RocketMQ's log, older records after a destroyed header look like those that its own cuts leave.
 func TestRecordsThatMayBeLeftOverAreNotCutWithoutACopy(t *testing.T) {
 	fsys, log, damaged := clockWentBack(t, inMagic)
-	require.NoError(t, fsys.Remove(config.MarkerFile))
+	require.NoError(t, fsys.Remove(layout.Marker))
 	full := crashfs.New(crashfs.New(fsys).Image(1))
 	full.Fail(crashfs.OpMkdir, recovery.LostAndFound, syscall.ENOSPC)
 

@@ -5,8 +5,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -301,7 +301,7 @@ func (p *queuePlanner) trackAddedUnits() {
 // warnOfEnds reports a damaged file of ends.
 func (p *queuePlanner) warnOfEnds() {
 	if damage := p.queueEnds().Damage(); damage != nil {
-		p.d.warn(Warning{Kind: KindIdleQueues, File: config.IdleQueuesFile, Text: damage.Error() + "; queues without files restart at 0"})
+		p.d.warn(Warning{Kind: KindIdleQueues, File: layout.Ends, Text: damage.Error() + "; queues without files restart at 0"})
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -21,7 +21,7 @@ type Session struct {
 
 	mu      sync.Mutex
 	live    *Dispatcher // nil after Close
-	marker  *config.Marker
+	marker  *ownfile.Marker
 	counter ends.Counter
 }
 
@@ -158,5 +158,5 @@ func (s *Session) checkpoint(ctx context.Context, last bool) error {
 		settled = new(min(*old.Settled, claim.Dispatched))
 	}
 	s.marker.Clean = derive.StopOf(p.FS, &claim.Positions, GapsFingerprint(p.Log), settled)
-	return config.SaveMarker[mappedfile.File](p.FS, s.marker)
+	return ownfile.SaveMarker(p.FS, s.marker)
 }

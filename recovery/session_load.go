@@ -7,16 +7,16 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // loadMarker checks that a session can continue the directory with these parts. It returns the marker that describes them.
-func (p *Parts) loadMarker() (*config.Marker, error) {
-	if err := CheckPlaces(p.FS, config.MarkerFile, config.IdleQueuesFile); err != nil {
+func (p *Parts) loadMarker() (*ownfile.Marker, error) {
+	if err := CheckPlaces(p.FS, layout.Marker, layout.Ends); err != nil {
 		return nil, err
 	}
 	id, err := Identify(p.FS)
@@ -43,21 +43,21 @@ func (p *Parts) loadMarker() (*config.Marker, error) {
 }
 
 // checkNeedsNoStore refuses a directory whose meaning depends on more than the parts.
-func (p *Parts) checkNeedsNoStore(marker *config.Marker) error {
+func (p *Parts) checkNeedsNoStore(marker *ownfile.Marker) error {
 	member, err := safefile.Exists(p.FS, layout.MemberIdentity)
 	switch {
 	case member:
 		return fmt.Errorf("%s: the store is a member of a group; open it with package replicated", layout.MemberIdentity)
 	case marker.Log != nil:
-		return fmt.Errorf("%s: the log lies in other directories; use rocketstore.Open", config.MarkerFile)
+		return fmt.Errorf("%s: the log lies in other directories; use rocketstore.Open", layout.Marker)
 	case marker.FormatVersion > 0 || p.Queues.Lookup(names.CatalogTopic, 0) != nil:
-		return fmt.Errorf("%s: the store has removals, values, compacted topics or a newer format; use rocketstore.Open", config.MarkerFile)
+		return fmt.Errorf("%s: the store has removals, values, compacted topics or a newer format; use rocketstore.Open", layout.Marker)
 	}
 	return err
 }
 
 // matchDialect compares the dialect and the kind of transactions with the directory's, and puts them into the marker.
-func (p *Parts) matchDialect(id *Identity, marker *config.Marker) error {
+func (p *Parts) matchDialect(id *Identity, marker *ownfile.Marker) error {
 	d := p.Derive.Dialect
 	if err := derive.CheckLine(id, marker, d.Name); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (p *Parts) matchDialect(id *Identity, marker *config.Marker) error {
 
 // matchSizes compares the file sizes with the directory's, and puts them into the marker. Otherwise recovery would take a smaller
 // file for one that was cut short, and extend it.
-func (p *Parts) matchSizes(id *Identity, marker *config.Marker) (err error) {
+func (p *Parts) matchSizes(id *Identity, marker *ownfile.Marker) (err error) {
 	match := func(dir, option string, asked, shown int64) int64 {
 		if shown != 0 && shown != asked {
 			err = errors.Join(err, fmt.Errorf("%s: opened with %s %d, but the store has %d; use that value", dir, option, asked, shown))
@@ -104,7 +104,7 @@ func (p *Parts) matchSizes(id *Identity, marker *config.Marker) (err error) {
 }
 
 // loadStop reads what the last writer has left for recovery. levels is Options.DelayLevels.
-func (p *Parts) loadStop(marker *config.Marker, levels string) (err error) {
+func (p *Parts) loadStop(marker *ownfile.Marker, levels string) (err error) {
 	p.Derive.Next = derive.NextOffsets{} // recovery fills it from the saved ends
 	p.Hint = derive.PositionsOf(p.FS, marker.Clean)
 	if p.Checkpoint, p.Damaged, err = ReadCheckpoint(p.FS); err != nil {
@@ -131,7 +131,7 @@ func (p *Parts) resumeEnds(r *Report) error {
 	troubled := r.Unclean || len(r.Warnings) > 0
 	if troubled && r.LogEnd > 0 {
 		var offsets config.ConsumerOffsets
-		_, _ = config.Load[mappedfile.File](p.FS, &offsets) // a store reports a damaged file
+		_, _ = config.Load(p.FS, &offsets) // a store reports a damaged file
 		evidence := ends.NewEvidence(table, ends.Losses{Troubled: true, LogGone: r.LogStart})
 		evidence.AddOffsets(&offsets)
 		evidence.Raise(p.Queues)

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -98,7 +99,7 @@ func TestAFullDiskMakesASessionReuseNoOffset(t *testing.T) {
 
 func TestASessionContinuesAQueueWhoseFilesHaveExpired(t *testing.T) {
 	fsys := memfs.New()
-	require.NoError(t, config.SaveIdleQueues[mappedfile.File](fsys, config.IdleQueues{config.IdleKey("T", 0): 70}))
+	require.NoError(t, ownfile.SaveIdleQueues(fsys, ownfile.IdleQueues{ownfile.IdleKey("T", 0): 70}))
 	for _, want := range []int64{71, 72} {
 		p, s := startSession(t, fsys)
 		require.NoError(t, errors.Join(appendMessages(t, p, 1), s.Dispatch(t.Context())))
@@ -109,13 +110,13 @@ func TestASessionContinuesAQueueWhoseFilesHaveExpired(t *testing.T) {
 }
 
 func TestStartRefusesPartsThatDoNotFit(t *testing.T) {
-	for want, change := range map[string]func(*recovery.Parts, *config.Marker){
-		"need FS, Log":          func(p *recovery.Parts, _ *config.Marker) { p.Derive = nil },
-		"Dialect 3.1 requested": func(p *recovery.Parts, _ *config.Marker) { p.Derive.Dialect = dialect.V31() },
-		"set Parts.Tx":          func(_ *recovery.Parts, m *config.Marker) { m.TransactionEngine = "stateTable" },
-		"compacted topics":      func(_ *recovery.Parts, m *config.Marker) { m.FormatVersion = 7 },
-		"other directories":     func(_ *recovery.Parts, m *config.Marker) { m.Log = &config.LogPlaces{} },
-		"SegmentSize 65536, but the store has 32768": func(p *recovery.Parts, _ *config.Marker) {
+	for want, change := range map[string]func(*recovery.Parts, *ownfile.Marker){
+		"need FS, Log":          func(p *recovery.Parts, _ *ownfile.Marker) { p.Derive = nil },
+		"Dialect 3.1 requested": func(p *recovery.Parts, _ *ownfile.Marker) { p.Derive.Dialect = dialect.V31() },
+		"set Parts.Tx":          func(_ *recovery.Parts, m *ownfile.Marker) { m.TransactionEngine = "stateTable" },
+		"compacted topics":      func(_ *recovery.Parts, m *ownfile.Marker) { m.FormatVersion = 7 },
+		"other directories":     func(_ *recovery.Parts, m *ownfile.Marker) { m.Log = &ownfile.LogPlaces{} },
+		"SegmentSize 65536, but the store has 32768": func(p *recovery.Parts, _ *ownfile.Marker) {
 			require.NoError(t, p.Log.Close())
 			var err error
 			p.Log, err = commitlog.Open(p.FS, &commitlog.Options{SegmentSize: 1 << 16})
@@ -125,11 +126,11 @@ func TestStartRefusesPartsThatDoNotFit(t *testing.T) {
 		disk := crashfs.New(memfs.New())
 		p, s := startSession(t, disk)
 		require.NoError(t, errors.Join(appendMessages(t, p, 1), s.Close(t.Context())))
-		marker, err := config.LoadMarker[mappedfile.File](disk)
+		marker, err := ownfile.LoadMarker(disk)
 		require.NoError(t, err)
 		p = partsOf(t, disk)
 		change(p, marker)
-		require.NoError(t, config.SaveMarker[mappedfile.File](disk, marker))
+		require.NoError(t, ownfile.SaveMarker(disk, marker))
 		before := disk.Steps()
 		_, err = recovery.Start(t.Context(), p, nil)
 		require.ErrorContains(t, err, want)
@@ -147,7 +148,7 @@ func crashWithGroupAt(t *testing.T, offset int) mappedfile.FS {
 	require.NoError(t, s.Checkpoint(t.Context()))
 	var offsets config.ConsumerOffsets
 	offsets.Set("T", "G", 0, int64(offset))
-	require.NoError(t, config.Save[mappedfile.File](disk, &offsets))
+	require.NoError(t, config.Save(disk, &offsets))
 	return disk.Image(1)
 }
 
@@ -164,7 +165,7 @@ func TestASessionContinuesAQueueAfterTheLostMessagesThatAGroupHasRead(t *testing
 func TestEachStartReadsTheSavedEndsAgain(t *testing.T) {
 	first, s := startSession(t, memfs.New())
 	require.NoError(t, s.Close(t.Context()))
-	require.NoError(t, config.SaveIdleQueues[mappedfile.File](first.FS, config.IdleQueues{"T@0": 8}))
+	require.NoError(t, ownfile.SaveIdleQueues(first.FS, ownfile.IdleQueues{"T@0": 8}))
 	second := partsOf(t, first.FS)
 	second.Derive = first.Derive
 	s, err := recovery.Start(t.Context(), second, nil)
@@ -182,7 +183,7 @@ func TestRunHonoursTheNextOffsetsOfAProgramWithoutSavingThem(t *testing.T) {
 	require.NoError(t, err)
 	live.Close()
 	require.EqualValues(t, 1000, p.Queues.Lookup("T", 0).NextOffset())
-	saved, _, err := config.LoadIdleQueues[mappedfile.File](p.FS)
+	saved, _, err := ownfile.LoadIdleQueues(p.FS)
 	require.NoError(t, err)
 	require.Empty(t, saved)
 }

@@ -60,7 +60,7 @@ func (w *tableWriter) addPolicies(t *tables) error {
 	service := (*assembly.Store)(w.store).Compactor()
 	if fresh := slices.DeleteFunc(compacted.In(&t.topics), service.Has); len(fresh) > 0 {
 		own := &config.Topics{Line: w.store.Dialect().Name}
-		if _, err := config.Load[mappedfile.File](w.fsys, own); err != nil {
+		if _, err := config.Load(w.fsys, own); err != nil {
 			own.Table = config.Map[string, *config.Topic]{} // the snapshot replaces it soon
 		}
 		service.EnterMissing(own)

@@ -162,7 +162,7 @@ func (m *javaMaster) follow(t *testing.T, disk mappedfile.FS) (*replica.Copy, fu
 func load(t *testing.T, disk mappedfile.FS, table config.Table) {
 	t.Helper()
 	synctest.Wait()
-	_, err := config.Load[mappedfile.File](disk, table)
+	_, err := config.Load(disk, table)
 	require.NoError(t, err)
 }
 

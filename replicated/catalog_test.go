@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -159,7 +159,7 @@ func TestAnOlderMemberAndAFollowerRefuseRemovalsAndValues(t *testing.T) {
 	}
 	g.requireAcked(g.members[0].Store())
 	require.NoError(t, g.members[0].Close(t.Context()))
-	require.NotContains(t, string(fileContent(t, filepath.Join(g.opts[0].Dir, config.MarkerFile))), "formatVersion")
+	require.NotContains(t, string(fileContent(t, filepath.Join(g.opts[0].Dir, layout.Marker))), "formatVersion")
 }
 
 func TestMembersThatMissedExpiredRecordsGetTheCatalog(t *testing.T) {

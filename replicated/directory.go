@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -138,9 +139,7 @@ func (m *Member) examineStore(fsys mappedfile.FS) error {
 // brokerTables returns the tables that a group keeps, the topics first. A member of an older release carries
 // an unknown table in its state, and only writes no file for it.
 func brokerTables() []config.Table {
-	return []config.Table{
-		new(config.Topics), new(config.SubscriptionGroups), new(config.QueueLocks), new(config.RequestModes), new(config.Restored), new(config.Creators),
-	}
+	return append([]config.Table{new(config.Topics), new(config.SubscriptionGroups), new(config.RequestModes)}, ownfile.Tables()...)
 }
 
 // writeTables brings the files of config/ up to date. The member never reads them; tools and plain brokers do.

@@ -178,9 +178,6 @@ func (m *Member) run() error {
 	if err := m.cutAtExpiredGap(); err != nil {
 		return err
 	}
-	if err := m.Store().SaveConsumerOffsets(); err != nil && !errors.Is(err, ErrNotLeader) { // also writes the fence of package config
-		m.opts.Logger.Warn("consumer offsets not saved; will retry", "err", err)
-	}
 	if err := m.startRaft(); err != nil {
 		return err
 	}

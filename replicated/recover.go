@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -64,8 +63,7 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 		if err := fsys.SyncDir(raftdir.Name); err != nil {
 			return err
 		}
-		// The store is a plain one from here on, and a second call would refuse it. So try both cleanups.
-		return errors.Join(volume.RemoveAll(filepath.Join(dir, raftdir.Name)), removeFence(fsys))
+		return volume.RemoveAll(filepath.Join(dir, raftdir.Name))
 	})
 	if err != nil || o.Plain {
 		return out, err
@@ -75,15 +73,6 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 		m.opts.Peers = append(m.opts.Peers, others...)
 	}
 	return out, m.found()
-}
-
-// removeFence saves the delay offsets as those of a plain store, which the first release may open again.
-func removeFence(fsys mappedfile.FS) error {
-	t := new(config.DelayOffsets)
-	if _, err := config.Load[mappedfile.File](fsys, t); err != nil {
-		return err
-	}
-	return config.Save[mappedfile.File](fsys, t)
 }
 
 // openSurvivor opens a member's store without its network.

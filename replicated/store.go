@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
@@ -106,7 +107,7 @@ func checkNoGaps(s *rocketstore.Store, advice string) error {
 func (m *Member) removeDerived() error {
 	var errs []error
 	for _, name := range []string{
-		recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, txstate.Dir, redolog.Dir, config.IdleQueuesFile, catalog.CacheFile,
+		recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, txstate.Dir, redolog.Dir, layout.Ends, catalog.CacheFile,
 	} {
 		errs = append(errs, volume.RemoveAll(filepath.Join(m.opts.Dir, name)))
 	}
@@ -176,7 +177,7 @@ func (m *Member) removeDamagedTables() error {
 	return m.withFiles(func(fsys mappedfile.FS) error {
 		var errs []error
 		for _, t := range []config.Table{new(config.ConsumerOffsets), new(config.DelayOffsets)} {
-			_, err := config.Load[mappedfile.File](fsys, t)
+			_, err := config.Load(fsys, t)
 			if _, damaged := errors.AsType[*config.DamageError](err); damaged {
 				name := filepath.Join(m.opts.Dir, t.File())
 				errs = append(errs, os.RemoveAll(name), os.RemoveAll(name+".bak"))

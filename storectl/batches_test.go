@@ -260,7 +260,7 @@ func TestOffsetsThatOnlyANoteHoldsCount(t *testing.T) {
 		require.NotContains(t, stat, names.BatchGroup)
 		exits(t, 0, "convert", s.Dir, "--to", to)
 		var saved config.ConsumerOffsets
-		_, err := config.Load[mappedfile.File](mappedfile.IOFS(os.DirFS(to)), &saved)
+		_, err := config.Load(mappedfile.IOFS(os.DirFS(to)), &saved)
 		require.NoError(t, err)
 		offset, _ := saved.At(torn.In, torn.Group, 0)
 		require.EqualValues(t, 3, offset)

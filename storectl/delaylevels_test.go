@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -31,7 +31,7 @@ func waitingStore(t *testing.T) (dir string, due []int64) {
 		due = append(due, r.StoreTimestamp+24*time.Hour.Milliseconds())
 	}
 	require.NoError(t, s.Close(t.Context()))
-	require.NoError(t, os.Remove(filepath.Join(dir, filepath.FromSlash(config.MarkerFile))))
+	require.NoError(t, os.Remove(filepath.Join(dir, filepath.FromSlash(layout.Marker))))
 	return dir, due
 }
 

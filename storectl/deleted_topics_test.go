@@ -217,9 +217,9 @@ func TestNoDeletionIsInferredWithoutItsEvidence(t *testing.T) {
 		return func(t *testing.T, dir string) {
 			require.NoError(t, newdir.In(dir, func(fsys mappedfile.FS) error {
 				var topics config.Topics
-				_, err := config.Load[mappedfile.File](fsys, &topics)
+				_, err := config.Load(fsys, &topics)
 				change(&topics)
-				return errors.Join(err, config.Save[mappedfile.File](fsys, &topics))
+				return errors.Join(err, config.Save(fsys, &topics))
 			}))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -58,10 +58,10 @@ func (s *tinyStore) kill(durable int64) *planted.Harm {
 	h.Write("abort", "")
 	h.Write("checkpoint", string(make([]byte, 4096)))
 	fsys := ostest.OpenDir(s.t, s.dir, nil)
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := ownfile.LoadMarker(fsys)
 	require.NoError(s.t, err)
-	marker.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Dispatched: durable}
-	require.NoError(s.t, config.SaveMarker[mappedfile.File](fsys, marker))
+	marker.Clean = &ownfile.CleanStop{LogEnd: -1, LastRecord: -1, Dispatched: durable}
+	require.NoError(s.t, ownfile.SaveMarker(fsys, marker))
 	return h
 }
 

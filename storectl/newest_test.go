@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
@@ -80,7 +80,7 @@ func TestABrokerRefusesTheNewestDatabasesAndNamesConvert(t *testing.T) {
 		require.Equal(t, cli.StatusTrouble, status)
 		require.Contains(t, errOut, folder)
 		require.Contains(t, errOut, "storectl convert "+dir+" --to")
-		require.NoFileExists(t, filepath.Join(dir, config.MarkerFile))
+		require.NoFileExists(t, filepath.Join(dir, layout.Marker))
 	}
 }
 

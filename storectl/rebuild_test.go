@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -18,10 +18,10 @@ import (
 )
 
 // markerOf returns the store's marker without its record of the last shutdown.
-func markerOf(t *testing.T, dir string) config.Marker {
+func markerOf(t *testing.T, dir string) ownfile.Marker {
 	t.Helper()
 	fsys := ostest.OpenDir(t, dir, &mappedfile.DirOptions{ReadOnly: true})
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := ownfile.LoadMarker(fsys)
 	require.NoError(t, err)
 	marker.Clean = nil
 	return *marker

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -87,7 +87,7 @@ func requireSameFiles(t *testing.T, wantDir, gotDir string) {
 	want, got := contents(t, wantDir), contents(t, gotDir)
 	var differ []string
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(want)), slices.Collect(maps.Keys(got))) {
-		if want[name] != got[name] && filepath.ToSlash(name) != config.MarkerFile {
+		if want[name] != got[name] && filepath.ToSlash(name) != layout.Marker {
 			differ = append(differ, name)
 		}
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -69,7 +68,7 @@ func TestAStartAtTheEndIsSavedAtOnce(t *testing.T) {
 		r.rules.FromEnd = true
 		r.openQueue(topic, "late")
 		var offsets config.ConsumerOffsets
-		_, err := config.Load[mappedfile.File](r.disk, &offsets)
+		_, err := config.Load(r.disk, &offsets)
 		r.ok(err)
 		at, _ := offsets.At(topic, "late", 0)
 		require.EqualValues(r, 1, at)
@@ -179,7 +178,7 @@ func TestGroupsWithoutJobsAreListedAMomentLater(t *testing.T) {
 		r.ok(r.store.ConsumerGroup("deleted").Delete(r.ctx))
 		time.Sleep(time.Second)
 		var groups config.SubscriptionGroups
-		_, err := config.Load[mappedfile.File](r.disk, &groups)
+		_, err := config.Load(r.disk, &groups)
 		r.ok(err)
 		ordered := map[string]bool{}
 		for name, g := range groups.Table.All() {

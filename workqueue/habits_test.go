@@ -10,7 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -221,7 +220,7 @@ func TestAMistypedNameInAnOperatorsCallCreatesNothing(t *testing.T) {
 		require.Equal(r, []string{group}, r.store.ConsumerGroups(topic))
 		require.Equal(r, []string{topic}, (*assembly.Store)(r.store).ConsumedTopics(group))
 		var table config.SubscriptionGroups
-		_, err := config.Load[mappedfile.File](r.disk, &table)
+		_, err := config.Load(r.disk, &table)
 		r.ok(err)
 		require.Equal(r, 1, table.Table.Len())
 

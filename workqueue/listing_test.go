@@ -43,7 +43,7 @@ func (r *rig) requireKnownToRocketMQ(files mappedfile.FS) int {
 	var topics config.Topics
 	var groups config.SubscriptionGroups
 	for _, table := range []config.Table{&topics, &groups} {
-		_, err := config.Load[mappedfile.File](files, table)
+		_, err := config.Load(files, table)
 		r.ok(err)
 	}
 	var err error

@@ -18,7 +18,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -88,7 +87,7 @@ func (r *rig) deleteGroup(name string) {
 
 func (r *rig) loadTable(t config.Table) {
 	r.Helper()
-	_, err := config.Load[mappedfile.File](r.disk, t)
+	_, err := config.Load(r.disk, t)
 	r.ok(err)
 }
 

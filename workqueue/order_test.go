@@ -9,14 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -338,7 +337,7 @@ func TestReadingPausesAtTheLimitOfWaitingMessages(t *testing.T) {
 // formatVersion restarts the store, so that its marker is up to date.
 func (r *rig) formatVersion() int {
 	r.restart()
-	marker, err := config.LoadMarker[mappedfile.File](r.disk)
+	marker, err := ownfile.LoadMarker(r.disk)
 	r.ok(err)
 	return marker.FormatVersion
 }

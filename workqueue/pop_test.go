@@ -21,7 +21,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -135,7 +134,7 @@ func TestRocketMQFindsTheGroupAndItsTopicsInItsTables(t *testing.T) {
 				r.ok(r.store.Close(r.ctx))
 			}
 			for _, table := range []config.Table{&topics, &groups} {
-				_, err := config.Load[mappedfile.File](r.disk, table)
+				_, err := config.Load(r.disk, table)
 				r.ok(err)
 			}
 			queues := map[string]int32{}

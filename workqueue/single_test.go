@@ -15,13 +15,12 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -343,7 +342,7 @@ func TestOnlyRecordsThatEarlierReleasesMisreadRaiseTheVersionAtOnce(t *testing.T
 			ids := r.leaveEachState()
 			r.leaveLast(ids)
 			r.ok(r.queue.Cancel(r.ctx, ids[body]))
-			marker, err := config.LoadMarker[mappedfile.File](r.disk)
+			marker, err := ownfile.LoadMarker(r.disk)
 			r.ok(err)
 			require.Equal(r, want, marker.FormatVersion, body)
 			require.Equal(r, want, r.formatVersion(), body)

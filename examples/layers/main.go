@@ -138,7 +138,7 @@ func (s shop) dieInSale(ctx context.Context) error {
 // declare adds topics to config/topics.json. The engine does not need that file, but RocketMQ serves only the topics in it.
 func declare(fsys mappedfile.FS, names ...string) error {
 	topics := &config.Topics{Line: "3.1"}
-	if _, err := config.Load[mappedfile.File](fsys, topics); err != nil {
+	if _, err := config.Load(fsys, topics); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -146,5 +146,5 @@ func declare(fsys mappedfile.FS, names ...string) error {
 		topic.ReadQueues, topic.WriteQueues = 1, 1
 		topics.Table.Set(name, topic)
 	}
-	return config.Save[mappedfile.File](fsys, topics)
+	return config.Save(fsys, topics)
 }

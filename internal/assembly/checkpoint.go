@@ -7,8 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
@@ -47,10 +47,10 @@ type checkpointer struct {
 	suspended int
 	resumed   atomic.Int64 // counts the ends of suspensions
 
-	markerMu sync.Mutex     // held while the marker is written; taken after mu
-	latest   *config.Marker // the last marker that was written, or tried
-	behind   bool           // the file lacks latest
-	startsBy int64          // physical offset before which retention may have deleted the log
+	markerMu sync.Mutex      // held while the marker is written; taken after mu
+	latest   *ownfile.Marker // the last marker that was written, or tried
+	behind   bool            // the file lacks latest
+	startsBy int64           // physical offset before which retention may have deleted the log
 }
 
 // suspend blanks the checkpoint file. It stays so until a checkpoint that begins after resume. Call resume even after an error.
@@ -176,7 +176,7 @@ func (s *Store) lastRecord() int64 {
 
 // saveMarker writes the store's marker: its shape, and the positions h of a checkpoint or clean stop.
 func (s *Store) saveMarker(h *recovery.Hint) error {
-	m := &config.Marker{
+	m := &ownfile.Marker{
 		Dialect: s.dialect.Name, Since55: s.dialect.IndexesTags, SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,

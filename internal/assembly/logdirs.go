@@ -1,9 +1,9 @@
 package assembly
 
 import (
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -22,7 +22,7 @@ func (s *opener) makeLogDirs() error {
 }
 
 // logPlaces returns the log directories for the store's marker, or nil if the log is in the store's own folder.
-func (s *Store) logPlaces() *config.LogPlaces {
+func (s *Store) logPlaces() *ownfile.LogPlaces {
 	places := logdirs.Places(s.dir, s.logDir)
 	if places != nil {
 		start, _ := s.log.Bounds()
@@ -32,7 +32,7 @@ func (s *Store) logPlaces() *config.LogPlaces {
 }
 
 // boundLogStart records in a marker how late the log may start. The caller holds checkpointer.markerMu.
-func (s *Store) boundLogStart(m *config.Marker) {
+func (s *Store) boundLogStart(m *ownfile.Marker) {
 	if m.Log == nil {
 		return
 	}

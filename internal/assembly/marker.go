@@ -6,13 +6,13 @@ import (
 	"io/fs"
 	"syscall"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // formatVersion returns the version that a reader of the store must know.
@@ -32,14 +32,14 @@ func (s *Store) formatVersion() int {
 // writeMarker saves the marker. On a full disk it overwrites the file in place. If that fails too, the old marker stays, because the
 // other files do not always show the dialect. If the old marker claims too much of the log, the save of m is postponed: no record
 // is appended until it succeeds. The caller holds checkpointer.markerMu.
-func (s *Store) writeMarker(m *config.Marker) error {
+func (s *Store) writeMarker(m *ownfile.Marker) error {
 	s.checkpoints.latest, s.checkpoints.behind = m, true
 	rules := s.retention.Rules()
 	m.KeepUnconsumed, m.RefuseWhenFull = rules.KeepUnconsumed, rules.RefuseWhenFull
 	s.boundLogStart(m)
-	err := s.saveState(func() error { return config.SaveMarker[mappedfile.File](s.fsys, m) })
+	err := s.saveState(func() error { return ownfile.SaveMarker(s.fsys, m) })
 	if errors.Is(err, syscall.ENOSPC) {
-		if second := config.OverwriteMarker[mappedfile.File](s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no marker
+		if second := ownfile.OverwriteMarker(s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no marker
 			err = second
 		}
 		if err != nil && len(s.log.Queue().Segments()) > 0 {
@@ -76,11 +76,11 @@ func (s *Store) saveVersion() error {
 }
 
 // keepOldMarker goes on without saving m.
-func (s *Store) keepOldMarker(m *config.Marker, cause error) {
+func (s *Store) keepOldMarker(m *ownfile.Marker, cause error) {
 	if !s.postponed.Has(postponed.Marker) {
-		s.opts.Logger.Warn("the disk is full; the store's note is not saved", "file", config.MarkerFile, "err", cause)
+		s.opts.Logger.Warn("the disk is full; the store's note is not saved", "file", layout.Marker, "err", cause)
 	}
-	old, err := config.LoadMarker[mappedfile.File](s.fsys)
+	old, err := ownfile.LoadMarker(s.fsys)
 	harmless := errors.Is(err, fs.ErrNotExist)
 	if err == nil {
 		harmless = old.Clean == nil || old.Clean.Dispatched <= m.Clean.Dispatched
@@ -95,5 +95,5 @@ func (s *Store) savePostponedMarker() error {
 	if err := s.rewriteMarker(); err != nil || !s.postponed.Has(postponed.Marker) {
 		return err
 	}
-	return fmt.Errorf("%s is out of date, and must be saved first; make room: %w", config.MarkerFile, syscall.ENOSPC)
+	return fmt.Errorf("%s is out of date, and must be saved first; make room: %w", layout.Marker, syscall.ENOSPC)
 }

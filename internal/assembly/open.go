@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -97,7 +97,7 @@ type opener struct {
 	*attempt
 	parts        *recovery.Parts
 	warnings     []recovery.Warning // from loading config/
-	lastStop     *config.CleanStop  // from the marker, or nil
+	lastStop     *ownfile.CleanStop // from the marker, or nil
 	noCheckpoint bool               // the file is missing, damaged or blank
 	refused      bool               // the store is read-only, and a writer would be refused
 }

@@ -120,7 +120,7 @@ func nameOption(option remedy.Phrase, err error) error {
 func (s *opener) loadConfig() error {
 	s.progress = progress.New(s.dialect.Name, s.opts.ConsumerOffsetsFile)
 	for _, t := range append(s.progress.Files(), s.opts.Tables...) {
-		notice, err := config.Load[mappedfile.File](s.fsys, t)
+		notice, err := config.Load(s.fsys, t)
 		if damage, ok := errors.AsType[*config.DamageError](err); ok && !s.Mode().OnlyReads() {
 			return &recovery.RefusedError{
 				Kind: recovery.KindDamagedTable, File: damage.File, Offset: damage.Offset, Err: err,

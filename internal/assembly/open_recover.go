@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -79,7 +78,7 @@ func (s *opener) runRecovery(ctx context.Context) error {
 	s.report = report
 	if s.warned(recovery.KindTakenBack) {
 		for _, t := range s.opts.Tables { // a topic may be compacted again
-			if _, err := config.Load[mappedfile.File](s.fsys, t); err != nil {
+			if _, err := config.Load(s.fsys, t); err != nil {
 				return err
 			}
 		}

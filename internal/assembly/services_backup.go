@@ -3,9 +3,9 @@ package assembly
 import (
 	"context"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
@@ -52,7 +52,7 @@ func (u uploadedStore) SaveIdentity(id offsite.Identity) error {
 	return u.store.reserve.Do(reserve.Completing, func() error { return id.Save(u.store.fsys) })
 }
 
-func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, config.Marker, error) {
+func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, ownfile.Marker, error) {
 	s := u.store
 	s.checkpoints.markerMu.Lock()
 	marker := *s.checkpoints.latest

@@ -12,6 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -56,7 +58,7 @@ func (s *opener) chooseShape() error {
 	}
 	if marker.FormatVersion > pops.FormatVersion {
 		return fmt.Errorf("%s: the store has format version %d, but this release knows only those up to %d; use a newer release",
-			config.MarkerFile, marker.FormatVersion, pops.FormatVersion)
+			layout.Marker, marker.FormatVersion, pops.FormatVersion)
 	}
 	if err := s.chooseDialect(id, marker); err != nil {
 		return err
@@ -92,7 +94,7 @@ func (s *opener) chooseShape() error {
 	return nil
 }
 
-func (s *opener) chooseDialect(id *derive.Identity, marker *config.Marker) error {
+func (s *opener) chooseDialect(id *derive.Identity, marker *ownfile.Marker) error {
 	name := cmp.Or(s.opts.Dialect, marker.Dialect, "4.9")
 	if err := derive.CheckLine(id, marker, s.opts.Dialect); err != nil {
 		return err
@@ -112,7 +114,7 @@ func (s *opener) chooseDialect(id *derive.Identity, marker *config.Marker) error
 }
 
 // chooseEngine selects the transaction engine. An existing store keeps its engine.
-func (s *opener) chooseEngine(id *derive.Identity, marker *config.Marker) error {
+func (s *opener) chooseEngine(id *derive.Identity, marker *ownfile.Marker) error {
 	shown := HalfTopic
 	stateTable, known := derive.ShownEngine(id, marker)
 	if s.dialect.HasStateTable || stateTable {
@@ -134,7 +136,7 @@ type fileKind struct {
 }
 
 // chooseSizes determines the size of each kind of segment.
-func (s *opener) chooseSizes(id *derive.Identity, marker *config.Marker) (err error) {
+func (s *opener) chooseSizes(id *derive.Identity, marker *ownfile.Marker) (err error) {
 	o := &s.opts
 	logSize, logCut := id.CommitLog, false
 	if logSize.Alone && marker.SegmentSize == 0 && logSize.Bytes != defaultSegment {
@@ -226,7 +228,7 @@ func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, saved in
 		}
 		return 0, &mappedfile.CorruptError{File: shown.File, Err: remedy.Errorf("the file has %d bytes, %v %d asked for", shown.Bytes, k.option, asked)}
 	case asked != 0 && shown.Bytes == 0 && saved != 0 && asked != saved:
-		return 0, contradiction(config.MarkerFile, k.option, saved, asked)
+		return 0, contradiction(layout.Marker, k.option, saved, asked)
 	}
 	return cmp.Or(shown.Bytes, asked, saved, k.standard), nil
 }
@@ -244,7 +246,7 @@ func contradiction(file string, option remedy.Option, has, asked int64) error {
 		"%v %d asked for, but the store was made with %d and keeps that size; leave the option out, or set it to %[3]d", option, asked, has)}
 }
 
-func (s *opener) chooseIndex(id *derive.Identity, marker *config.Marker) error {
+func (s *opener) chooseIndex(id *derive.Identity, marker *ownfile.Marker) error {
 	asked := index.Shape{Slots: s.opts.IndexSlots, Entries: s.opts.IndexEntries}
 	shown := index.Shape{Slots: id.IndexSlots, Entries: id.IndexEntries}
 	saved := index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
@@ -266,7 +268,7 @@ func (s *opener) checkIndex(asked, shown, saved index.Shape, file string) error 
 	has, sound := shown, shown == saved || shown == standard
 	switch length, anyFile := derive.IndexLength(s.fsys); {
 	case saved != unknown && shown == unknown:
-		has, sound, file = saved, true, config.MarkerFile
+		has, sound, file = saved, true, layout.Marker
 	case saved != unknown:
 	case shown != unknown:
 		sound = length == shown.Size()
@@ -295,7 +297,7 @@ func (s *opener) checkPlaces(fsys mappedfile.FS) error {
 	}
 	files := []string{
 		catalog.BaseFile, catalog.CacheFile,
-		config.MarkerFile, config.IdleQueuesFile, config.ConsumerOffsetsFile, config.LMQOffsetsFile,
+		layout.Marker, layout.Ends, config.ConsumerOffsetsFile, config.LMQOffsetsFile,
 		(&config.DelayOffsets{}).File(), (&config.Topics{}).File(),
 	}
 	for _, t := range s.opts.Tables {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -13,7 +13,7 @@ import (
 )
 
 // fitSizes chooses the sizes that the options leave open, so that a new store fits into [Retention].MaxDisk or a small volume.
-func (s *opener) fitSizes(marker *config.Marker) error {
+func (s *opener) fitSizes(marker *ownfile.Marker) error {
 	o := &s.opts
 	given := s.withUses(retention.Sizes{
 		Segment: o.SegmentSize, Queue: o.QueueSegmentSize, State: o.StateSegmentSize, Redo: o.RedoSegmentSize, IndexSlots: o.IndexSlots, IndexEntries: o.IndexEntries,
@@ -30,7 +30,7 @@ func (s *opener) fitSizes(marker *config.Marker) error {
 
 // smallVolume returns the size of the log's volume, if that should decide the sizes of a new store. A copy and a member of a group
 // must have the sizes of the others.
-func (s *opener) smallVolume(marker *config.Marker) (bytes int64, small bool) {
+func (s *opener) smallVolume(marker *ownfile.Marker) (bytes int64, small bool) {
 	o := &s.opts
 	hasSize := o.SegmentSize != 0 || marker.SegmentSize != 0
 	if hasSize || s.Mode() != Writer {

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	reasons "github.com/rocketstore/rocketstore/internal/forensics/why"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 	"github.com/rocketstore/rocketstore/message"
@@ -102,15 +103,15 @@ func TestCheckLagPlanAndOpeningAgreeOnAGroupPastTheEnd(t *testing.T) {
 		{"far offset after a crash", (*tenOrders).crash, 9_000_000, 10, 10, true},
 		{"torn tail", func(s *tenOrders) { s.zeroFrom(s.last + 30); s.crash() }, 15, 10, 15, true},
 		{"cut after a clean stop", func(s *tenOrders) { s.cut(s.last) }, 15, 10, 15, true},
-		{"cut, and no marker", func(s *tenOrders) { s.cut(s.last + 30); s.remove(config.MarkerFile) }, 15, 10, 15, true},
-		{"whole, and no marker", func(s *tenOrders) { s.remove(config.MarkerFile) }, 15, 10, 10, true},
+		{"cut, and no marker", func(s *tenOrders) { s.cut(s.last + 30); s.remove(layout.Marker) }, 15, 10, 15, true},
+		{"whole, and no marker", func(s *tenOrders) { s.remove(layout.Marker) }, 15, 10, 10, true},
 		{"whole, and rebuilt", func(s *tenOrders) { s.remove("consumequeue", "index", "checkpoint") }, 15, 10, 10, false},
 		{"lost log", (*tenOrders).loseLog, 4, 0, 4, false},
 		{"far offset and lost log", (*tenOrders).loseLog, 9_000_000, 0, 0, false},
-		{"foreign offsets", func(s *tenOrders) { s.remove("commitlog", "consumequeue", "index", "checkpoint", config.MarkerFile) }, 5, 0, 0, false},
+		{"foreign offsets", func(s *tenOrders) { s.remove("commitlog", "consumequeue", "index", "checkpoint", layout.Marker) }, 5, 0, 0, false},
 		{"foreign offsets and a crash", func(s *tenOrders) { s.remove("."); s.with(func(*rocketstore.Store) {}); s.crash() }, 5, 0, 0, false},
 		{"expired queue", (*tenOrders).expire, 15, 10, 15, false},
-		{"expired queue without files", func(s *tenOrders) { s.expire(); s.remove("consumequeue/Orders", config.IdleQueuesFile) }, 10, 0, 10, false},
+		{"expired queue without files", func(s *tenOrders) { s.expire(); s.remove("consumequeue/Orders", layout.Ends) }, 10, 0, 10, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := &tenOrders{T: t, dir: golden.TempDir(t)}

@@ -12,13 +12,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	reasons "github.com/rocketstore/rocketstore/internal/forensics/why"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -62,13 +62,13 @@ func TestEveryModeReadsAsTheRealBrokerReadsIt(t *testing.T) {
 			units := make(map[string][][4]int64)
 			for u, err := range d.Queues(t.Context(), read.QueueFilter{}, fail) {
 				require.NoError(t, err)
-				key := config.IdleKey(u.Topic, u.QueueID)
+				key := ownfile.IdleKey(u.Topic, u.QueueID)
 				units[key] = append(units[key], [4]int64{u.Index, u.PhysicalOffset, int64(u.Size), u.TagsCode})
 			}
 			for _, q := range want.Opened.AfterStart.Queues {
 				if len(q.Entries) > 0 {
-					require.Equal(t, q.Entries, units[config.IdleKey(q.Topic, q.QueueID)], q.Topic)
-					delete(units, config.IdleKey(q.Topic, q.QueueID))
+					require.Equal(t, q.Entries, units[ownfile.IdleKey(q.Topic, q.QueueID)], q.Topic)
+					delete(units, ownfile.IdleKey(q.Topic, q.QueueID))
 				}
 			}
 			require.Empty(t, units)

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -33,7 +34,7 @@ const accountSuffix = "@account"
 // down. Each lock is saved before it is granted.
 type Table struct {
 	timeout time.Duration
-	file    config.QueueLocks // as loaded at startup
+	file    ownfile.QueueLocks // as loaded at startup
 
 	saveMu  sync.Mutex // held while the file is written; before mu
 	mu      sync.Mutex
@@ -55,9 +56,9 @@ const clientLockTime = 30 * time.Second
 // Restore reinstates the saved locks for as long as their clients may consume without a renewal.
 func (l *Table) Restore(now time.Time) {
 	until := now.Add(min(clientLockTime, l.timeout))
-	for key, client := range l.file.Table.All() {
-		if topic, group, id, ok := config.SplitLockKey(key); ok {
-			account, named := l.file.Table.Get(key + accountSuffix)
+	for key, client := range l.file.Content.Clients.All() {
+		if topic, group, id, ok := ownfile.SplitLockKey(key); ok {
+			account, named := l.file.Content.Clients.Get(key + accountSuffix)
 			l.of(group)[names.Queue{Topic: topic, ID: id}] = lock{Holder{client, account}, until, !named}
 		}
 	}
@@ -81,10 +82,10 @@ func (l *Table) Save(s *rocketstore.Store) error {
 }
 
 // snapshot drops expired locks and returns the rest, or nil if the file is up to date.
-func (l *Table) snapshot(now time.Time) *config.QueueLocks {
+func (l *Table) snapshot(now time.Time) *ownfile.QueueLocks {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	table := &config.QueueLocks{}
+	table := &ownfile.QueueLocks{}
 	for group, held := range l.held {
 		for q, have := range held {
 			if !now.Before(have.until) {
@@ -92,10 +93,10 @@ func (l *Table) snapshot(now time.Time) *config.QueueLocks {
 				l.unsaved = true
 				continue
 			}
-			key := config.LockKey(q.Topic, group, q.ID)
-			table.Table.Set(key, have.Client)
+			key := ownfile.LockKey(q.Topic, group, q.ID)
+			table.Content.Clients.Set(key, have.Client)
 			if have.Account != "" {
-				table.Table.Set(key+accountSuffix, have.Account)
+				table.Content.Clients.Set(key+accountSuffix, have.Account)
 			}
 		}
 		if len(held) == 0 {

@@ -5,29 +5,30 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
-// The beginnings of the keys of [config.Creators].
+// The beginnings of the keys of [ownfile.Creators].
 const topicKey, groupKey, lightKey = "topic:", "group:", "light:"
 
 // Creators is config/rocketstoreCreators.json in memory. A topic or group without an entry belongs to nobody.
 //
 // The periodic save writes it, so that a creation waits for no second file. A crash can then cost the latest entries, and
 // their creator gets that much again, from its reserve. At a limit the file is written at once, so this cannot repeat.
-type Creators struct{ table[config.Creator] }
+type Creators struct{ table[ownfile.Creator] }
 
 // NewCreators returns an empty table.
 func NewCreators() *Creators {
-	file := &config.Creators{}
-	return &Creators{table[config.Creator]{file: file, header: &config.Header{}, entries: &file.Table}} // the file has no version
+	file := &ownfile.Creators{}
+	return &Creators{table[ownfile.Creator]{file: file, header: &config.Header{}, entries: &file.Content.Creators}} // the file has no version
 }
 
 func (c *Creators) record(key string, by share.Owner, inReserve bool) {
 	if by == (share.Owner{}) {
 		return
 	}
-	creator := &config.Creator{Account: by.Account, InReserve: inReserve}
+	creator := &ownfile.Creator{Account: by.Account, InReserve: inReserve}
 	if by.Address.IsValid() {
 		creator.Address = by.Address.String()
 	}
@@ -96,7 +97,7 @@ func (c *Creators) Prune(t *Topics, g *ConsumerGroups) {
 // ClaimLight records that waiting messages keep the room for a light queue until a time in Unix ms.
 func (c *Creators) ClaimLight(name string, until int64) {
 	c.apply(func() bool {
-		c.entries.Set(lightKey+name, &config.Creator{Until: until})
+		c.entries.Set(lightKey+name, &ownfile.Creator{Until: until})
 		return true
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -62,7 +63,7 @@ func (r *restorer) complete(ctx context.Context) error {
 
 // detachMarker removes from the store's marker what is true only of the original. Directories of the log would lead outside.
 func (r *restorer) detachMarker() error {
-	marker, err := config.LoadMarker[mappedfile.File](r.to)
+	marker, err := ownfile.LoadMarker(r.to)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -80,7 +81,7 @@ func (r *restorer) detachMarker() error {
 			return err
 		}
 	}
-	return config.SaveMarker[mappedfile.File](r.to, marker)
+	return ownfile.SaveMarker(r.to, marker)
 }
 
 // withStore opens the store so that it appends nothing.
@@ -147,9 +148,9 @@ func (r *restorer) addLaterTopics(ctx context.Context) error {
 	_, next, err := firstState(ctx, r.h, r.h.StatesIn(history.Span{From: r.end, To: r.run.To}), r.h.Owns)
 	var table, later config.Topics
 	if next != nil {
-		_, err = config.Load[mappedfile.File](mappedfile.IOFS(newView(ctx, r.h, next, 0, 0)), &later)
+		_, err = config.Load(mappedfile.IOFS(newView(ctx, r.h, next, 0, 0)), &later)
 	}
-	if _, failure := config.Load[mappedfile.File](r.to, &table); err != nil || failure != nil {
+	if _, failure := config.Load(r.to, &table); err != nil || failure != nil {
 		r.warnf("topics that are newer than the state may lack their settings: %v", cmp.Or(err, failure))
 		return ctx.Err()
 	}
@@ -164,7 +165,7 @@ func (r *restorer) addLaterTopics(ctx context.Context) error {
 		return nil
 	}
 	table.Line = cmp.Or(table.Line, later.Line)
-	if err := config.Save[mappedfile.File](r.to, &table); err != nil {
+	if err := config.Save(r.to, &table); err != nil {
 		return err
 	}
 	return r.withStore(ctx, r.describe) // fills the compaction logs

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/saved"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -19,7 +20,7 @@ const commitLag = 30 * time.Second
 // recordRestore writes the file by which a store sends its consumers back. Package groups has the rule.
 func (r *restorer) recordRestore(ctx context.Context) error {
 	end := r.result.LogEnd
-	point := &config.Restored{Time: r.now(), LogEnd: end, Others: min(r.state.LogEnd, end)}
+	point := &ownfile.RestorePoint{Time: r.now(), LogEnd: end, Others: min(r.state.LogEnd, end)}
 	own := r.readersOf(ctx, r.state)
 	if next := r.nextState(ctx); next != nil && r.stateTime > 0 {
 		later := r.readersOf(ctx, next)
@@ -38,7 +39,7 @@ func (r *restorer) recordRestore(ctx context.Context) error {
 	if err := r.to.MkdirAll(layout.Config, dirPerm); err != nil {
 		return err
 	}
-	return config.Save[mappedfile.File](r.to, point)
+	return config.Save(r.to, &ownfile.Restored{Content: *point})
 }
 
 // nextState returns the first state that has the whole restored log and is later than the chosen one. Without it, the consumers
@@ -76,7 +77,7 @@ func (r *restorer) readersOf(ctx context.Context, s *saved.State) map[reader]boo
 	var groups config.SubscriptionGroups
 	files := mappedfile.IOFS(newView(ctx, r.h, s, 0, 0))
 	for _, t := range []config.Table{&offsets, &groups} {
-		if _, err := config.Load[mappedfile.File](files, t); err != nil {
+		if _, err := config.Load(files, t); err != nil {
 			return nil
 		}
 	}
@@ -92,7 +93,7 @@ func (r *restorer) readersOf(ctx context.Context, s *saved.State) map[reader]boo
 }
 
 // addJoined adds the groups that began to read between two states. The log of the first ends at the physical offset from.
-func addJoined(point *config.Restored, before, after map[reader]bool, from int64) {
+func addJoined(point *ownfile.RestorePoint, before, after map[reader]bool, from int64) {
 	var groups []string
 	for k := range after {
 		if before != nil && !before[k] {
@@ -105,16 +106,18 @@ func addJoined(point *config.Restored, before, after map[reader]bool, from int64
 	}
 }
 
-func lowerJoined(point *config.Restored, group string, from int64) {
+func lowerJoined(point *ownfile.RestorePoint, group string, from int64) {
 	if at, ok := point.Joined.Get(group); !ok || from < at {
 		point.Joined.Set(group, from)
 	}
 }
 
 // keepFormerRestore goes on awaiting the consumers that had yet to return from an earlier restore.
-func (r *restorer) keepFormerRestore(ctx context.Context, point *config.Restored) {
-	var former config.Restored
-	if _, err := config.Load[mappedfile.File](r.to, &former); err != nil || former.Time == 0 {
+func (r *restorer) keepFormerRestore(ctx context.Context, point *ownfile.RestorePoint) {
+	var file ownfile.Restored
+	_, err := config.Load(r.to, &file)
+	former := &file.Content
+	if err != nil || former.Time == 0 {
 		return // the store has done without a damaged file too
 	}
 	var age time.Duration

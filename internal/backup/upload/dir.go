@@ -10,12 +10,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -31,9 +31,9 @@ type Dir struct {
 
 	dir    *forensics.Dir // of the current round, as view is
 	view   *snapshot.View
-	shown  config.Marker // see identify
-	rested time.Time     // until then, shown will do
-	first  *int64        // the first result of End; only before it can zeros lie between records
+	shown  ownfile.Marker // see identify
+	rested time.Time      // until then, shown will do
+	first  *int64         // the first result of End; only before it can zeros lie between records
 }
 
 // OpenDir finds the log of a store, in logDirs or else where its marker says.
@@ -77,7 +77,7 @@ func (d *Dir) Identity() (offsite.Identity, error) {
 func (d *Dir) SaveIdentity(offsite.Identity) error { return nil }
 
 // Look implements offsite.Store.
-func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ config.Marker, err error) {
+func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ ownfile.Marker, err error) {
 	if d.dir, err = forensics.Open(d.Files); err == nil {
 		d.dir.TieredDir = d.TieredDir
 		d.view, err = snapshot.ViewOf(d.dir)
@@ -86,7 +86,7 @@ func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ config.Marker, err 
 		err = d.checkSupported(ctx)
 	}
 	if err != nil {
-		return nil, config.Marker{}, err
+		return nil, ownfile.Marker{}, err
 	}
 	marker, err := derive.LoadMarker(d.view.FS())
 	if began := time.Now(); err == nil && !began.Before(d.rested) {
@@ -95,7 +95,7 @@ func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ config.Marker, err 
 		}
 	}
 	if err != nil {
-		return nil, config.Marker{}, err
+		return nil, ownfile.Marker{}, err
 	}
 	d.shown.FormatVersion, d.shown.Clean = marker.FormatVersion, marker.Clean
 	return d.view, d.shown, nil
@@ -125,7 +125,7 @@ func (d *Dir) checkSupported(ctx context.Context) error {
 }
 
 // identify completes a marker with what only the derived files show: the dialect, the file sizes and the delay levels.
-func (d *Dir) identify(marker config.Marker) error {
+func (d *Dir) identify(marker ownfile.Marker) error {
 	id, err := derive.Identify(d.view.FS())
 	if err != nil {
 		return err

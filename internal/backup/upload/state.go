@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/saved"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -93,7 +93,7 @@ func listsAll(l *history.Listing, names map[string]bool) bool {
 
 // read reads the state. The archives are large, and the log has all that they gain. So it reads them, and the ends of expired
 // queues, only when the log has lost a segment or the topics have changed.
-func (c *stateCopy) read(ctx context.Context, view *snapshot.View, marker config.Marker) error {
+func (c *stateCopy) read(ctx context.Context, view *snapshot.View, marker ownfile.Marker) error {
 	c.parts.time = max(time.Now().UnixMilli(), c.lastName.Time+1) // states are ordered by their times
 	files, start, err := c.copyFiles(ctx, view, false)
 	c.member, _ = safefile.Exists(view.FS(), layout.MemberIdentity)
@@ -155,12 +155,12 @@ func (c *stateCopy) warn(name, why string) {
 }
 
 // addMarker adds a marker that claims nothing about queues, index or the places of the log.
-func addMarker(files *saved.Writer, marker config.Marker) error {
+func addMarker(files *saved.Writer, marker ownfile.Marker) error {
 	marker.Log = nil
 	if marker.Clean != nil {
-		marker.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Settled: marker.Clean.Settled}
+		marker.Clean = &ownfile.CleanStop{LogEnd: -1, LastRecord: -1, Settled: marker.Clean.Settled}
 	}
-	return addFile(files, layout.Marker, func(fsys mappedfile.FS) error { return config.SaveMarker[mappedfile.File](fsys, &marker) })
+	return addFile(files, layout.Marker, func(fsys mappedfile.FS) error { return ownfile.SaveMarker(fsys, &marker) })
 }
 
 // addWheelShape records in RocketMQ's timer checkpoint how its wheel is built, so that a restore can build one that fits.

@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -42,7 +43,7 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	}
 	log.Dirs = slices.DeleteFunc(log.Dirs, func(d string) bool { return slices.Contains(log.ReadOnly, d) })
 	if saved != nil && saved.Store != resolved(dir) {
-		marker = &config.Marker{}
+		marker = &ownfile.Marker{}
 	} else if saved != nil && anotherHasRun(dir, marker) { // it may have deleted segments
 		saved.Start, saved.StartsBy = nil, nil
 	}
@@ -76,14 +77,14 @@ func List(dir string, writable, readOnly []string) ([]string, error) {
 
 // Places describes a result of Find for the store's marker. It returns nil if the log is in the store's own folder, even if
 // that is a mount or a symbolic link.
-func Places(dir string, log *mappedfile.Folder) *config.LogPlaces {
+func Places(dir string, log *mappedfile.Folder) *ownfile.LogPlaces {
 	if log == nil {
 		return nil
 	}
 	if len(log.ReadOnly) == 0 && slices.Equal(log.Dirs, []string{ownLog(dir)}) {
 		return nil
 	}
-	return &config.LogPlaces{Store: resolved(dir), Dirs: log.Dirs, ReadOnly: log.ReadOnly}
+	return &ownfile.LogPlaces{Store: resolved(dir), Dirs: log.Dirs, ReadOnly: log.ReadOnly}
 }
 
 // ownLog returns the path of the store's own commitlog folder.
@@ -128,10 +129,10 @@ func directories(names []string) []string {
 }
 
 // loadMarker returns the store's marker, or an empty marker if there is none.
-func loadMarker(dir string) (_ *config.Marker, err error) {
+func loadMarker(dir string) (_ *ownfile.Marker, err error) {
 	fsys, err := mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: true})
 	if errors.Is(err, fs.ErrNotExist) {
-		return &config.Marker{}, nil
+		return &ownfile.Marker{}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -139,7 +140,7 @@ func loadMarker(dir string) (_ *config.Marker, err error) {
 	defer func() { err = errors.Join(err, fsys.(io.Closer).Close()) }()
 	marker, err := derive.LoadMarker(fsys)
 	if err != nil {
-		return &config.Marker{}, nil //nolint:nilerr // opening reads the marker again and reports the error
+		return &ownfile.Marker{}, nil //nolint:nilerr // opening reads the marker again and reports the error
 	}
 	return marker, nil
 }
@@ -156,7 +157,7 @@ func wrongDirs(format string, args ...any) error {
 
 // checkLog fails if a log directory is missing or part of the log is elsewhere. Continuing would start an empty log,
 // or leave gaps.
-func checkLog(log *mappedfile.Folder, marker *config.Marker, own string) error {
+func checkLog(log *mappedfile.Folder, marker *ownfile.Marker, own string) error {
 	known := []string{own}
 	if marker.Log != nil {
 		known = append(known, slices.Concat(marker.Log.Dirs, marker.Log.ReadOnly)...)
@@ -195,19 +196,19 @@ func checkLog(log *mappedfile.Folder, marker *config.Marker, own string) error {
 
 // anotherHasRun reports whether RocketMQ has used the store since the marker was saved. It rewrites the checkpoint long before it
 // deletes a segment, whereas we save the marker after the checkpoint. Our earlier releases replace the marker.
-func anotherHasRun(dir string, marker *config.Marker) bool {
+func anotherHasRun(dir string, marker *ownfile.Marker) bool {
 	stat := func(name string) (fs.FileInfo, error) { return os.Stat(filepath.Join(dir, filepath.FromSlash(name))) }
 	if _, err := stat(recovery.AbortFile); err != nil && marker.Clean != nil && marker.Clean.LogEnd < 0 { // we did not stop it
 		return true
 	}
 	checkpoint, err := stat(derive.CheckpointFile)
-	saved, failure := stat(config.MarkerFile)
+	saved, failure := stat(layout.Marker)
 	return err == nil && failure == nil && checkpoint.ModTime().After(saved.ModTime())
 }
 
 // lacksAnEnd describes how the segments fall short of the log in the marker, or returns "". The start in the marker of an earlier
 // release counts only after a clean stop, because retention may have run since a checkpoint.
-func lacksAnEnd(marker *config.Marker, start, end int64) string {
+func lacksAnEnd(marker *ownfile.Marker, start, end int64) string {
 	switch {
 	case marker.Clean == nil:
 	case end < marker.Clean.Dispatched:

@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -57,12 +57,12 @@ func (s *OpenStore) CopyTo(ctx context.Context, dir string, check func() error) 
 // forgetLogDirs removes the log's directories from the marker of a backup. Without a segment of its own, the backup would
 // pass for a store that was moved without its log.
 func forgetLogDirs(fsys mappedfile.FS) error {
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := ownfile.LoadMarker(fsys)
 	if err != nil {
 		return err
 	}
 	marker.Log = nil
-	return config.SaveMarker[mappedfile.File](fsys, marker)
+	return ownfile.SaveMarker(fsys, marker)
 }
 
 // checkTarget returns the absolute path of a new directory outside the store.

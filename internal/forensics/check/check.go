@@ -7,11 +7,11 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -213,7 +213,7 @@ func (c *checker) createParts(ctx context.Context) error {
 	}
 	derive.UseEnds(deriver, c.dir.Ends())
 	c.stats.Line, c.stats.Clean = read.LineName(id.Line), c.dir.Clean()
-	c.log.afterRocketMQ = func() bool { return !c.dir.Exists(config.MarkerFile) || c.queues.deleted().AfterRocketMQ() }
+	c.log.afterRocketMQ = func() bool { return !c.dir.Exists(layout.Marker) || c.queues.deleted().AfterRocketMQ() }
 	if !c.stats.Clean {
 		c.log.replayed = c.log.firstReplayed()
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/missed"
@@ -102,7 +103,7 @@ func (c *configChecker) reportAtKey(key string, f finding.Finding) {
 // checkOffsetsExist reports that the groups have lost their places. RocketMQ writes that file at each clean stop, even without a group.
 func (c *configChecker) checkOffsetsExist() {
 	file := c.Offsets.File()
-	byBroker := c.dir.Exists(c.Topics.File()) && c.dir.Exists(c.Groups.File()) && !c.dir.Exists(config.MarkerFile)
+	byBroker := c.dir.Exists(c.Topics.File()) && c.dir.Exists(c.Groups.File()) && !c.dir.Exists(layout.Marker)
 	if byBroker && c.dir.Clean() && !c.dir.Exists(file) && !c.dir.Exists(file+".bak") {
 		c.out.report(finding.Finding{
 			Kind: finding.MissingConfig, Severity: finding.Warning, File: file, Text: "a broker has stopped cleanly, but the offsets of its groups are missing",

@@ -184,7 +184,7 @@ func (c *configChecker) checkTopicsExist(samples iter.Seq[*commitlog.Record]) {
 	}
 	brokerFiles := c.dir.Exists(c.Groups.File()) || c.dir.Exists(layout.ConsumerFilters)
 	// Brokers stamp records with CLUSTER. In a store with our marker, such records may have been imported instead.
-	if !brokerFiles && c.dir.Exists(config.MarkerFile) {
+	if !brokerFiles && c.dir.Exists(layout.Marker) {
 		return
 	}
 	for r := range samples {

@@ -5,11 +5,11 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -24,7 +24,7 @@ func (c *checker) zeroRules(segmentSize int64) *derive.ZeroRules {
 
 // checkPlaces reports the wrong type of file in a place that opening writes. Other parts check the tables themselves.
 func checkPlaces(d *read.Dir, report func(finding.Finding)) {
-	names := []string{recovery.LockFile, recovery.AbortFile, config.MarkerFile, config.IdleQueuesFile}
+	names := []string{recovery.LockFile, recovery.AbortFile, layout.Marker, layout.Ends}
 	entries, _ := d.List(derive.ConfigDir) // the check of the tables reports an error
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name, ".json.bak") || strings.HasSuffix(e.Name, ".json.tmp") {

@@ -8,9 +8,9 @@ import (
 	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -60,7 +60,7 @@ type BatchFinder struct {
 
 // BatchFinder returns a new finder. Close it when done.
 func (d *Dir) BatchFinder() *BatchFinder {
-	ours := d.Exists(config.MarkerFile) || !d.Exists(derive.QueueDir) || d.Stored().Exists(path.Join(derive.QueueDir, names.BatchTopic))
+	ours := d.Exists(layout.Marker) || !d.Exists(derive.QueueDir) || d.Stored().Exists(path.Join(derive.QueueDir, names.BatchTopic))
 	return &BatchFinder{log: d.RecordReader(), looksBack: ours, next: -1}
 }
 

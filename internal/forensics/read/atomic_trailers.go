@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
@@ -58,7 +59,7 @@ func (d *Dir) unsavedTrailersFrom(next int64) (from int64, ok bool, err error) {
 			return u.PhysicalOffset, true, nil
 		}
 	}
-	if d.Clean() || !d.Exists(config.MarkerFile) {
+	if d.Clean() || !d.Exists(layout.Marker) {
 		return 0, false, nil
 	}
 	if stop := d.Marker().Clean; stop != nil { // the trailer may have no unit yet

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -157,7 +157,7 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 }
 
 // afterCrash returns the store's last checkpoint, if it has one of ours, and the rules for torn records. Both are nil after a clean stop.
-func (t *tailScan) afterCrash() (*config.CleanStop, *derive.ZeroRules, error) {
+func (t *tailScan) afterCrash() (*ownfile.CleanStop, *derive.ZeroRules, error) {
 	if t.dir.Clean() || t.dir.HasPushdown() {
 		return nil, nil, nil
 	}

@@ -12,9 +12,10 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -68,12 +69,12 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 }
 
 // mayHideCatalog reports whether the log may have records of the catalog although no file shows that.
-func mayHideCatalog(d *read.Dir, marker *config.Marker) bool {
-	if d.HasPushdown() && d.Exists(config.MarkerFile) {
+func mayHideCatalog(d *read.Dir, marker *ownfile.Marker) bool {
+	if d.HasPushdown() && d.Exists(layout.Marker) {
 		return false // the marker of a backup would show them
 	}
 	markedAsStopped := marker.Clean != nil && marker.Clean.LogEnd >= 0
-	wasRunning := !d.Clean() && d.Exists(config.MarkerFile) && !markedAsStopped
+	wasRunning := !d.Clean() && d.Exists(layout.Marker) && !markedAsStopped
 	return wasRunning || !d.Stored().Exists(derive.QueueDir)
 }
 

@@ -6,10 +6,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Settings holds the tables that a broker keeps under config. A missing or damaged table is empty.
@@ -33,7 +33,7 @@ func (s *Settings) Tables() []Table {
 
 // LoadTable reads one table. It reports damage and the use of a backup as findings, and returns read errors.
 func (t Tree) LoadTable(table config.Table, report func(finding.Finding)) error {
-	notice, err := config.Load[mappedfile.File](t.Mapped(), table)
+	notice, err := config.Load(t.Mapped(), table)
 	if notice != nil {
 		report(finding.Finding{Kind: finding.BackupInUse, Severity: finding.Warning, File: notice.File, Text: notice.Text})
 	}
@@ -68,10 +68,10 @@ func (t Tree) ReadConfig(name string) ([]byte, error) {
 }
 
 // Marker returns the store's marker, or an empty one if it cannot be read.
-func (t Tree) Marker() *config.Marker {
+func (t Tree) Marker() *ownfile.Marker {
 	marker, err := derive.LoadMarker(t.Mapped())
 	if err != nil {
-		return &config.Marker{}
+		return &ownfile.Marker{}
 	}
 	return marker
 }

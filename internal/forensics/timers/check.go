@@ -10,9 +10,9 @@ import (
 	"path"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	rules "github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -101,7 +101,7 @@ func (c *checker) checkCheckpoint() {
 	missing := c.reportDamage(finding.NoTimerProgress, c.checkpointErr) != nil
 	// A store of ours has no files before its first export, and needs none while every timer waits.
 	exportWasDue := c.clean && doneLists > 0
-	needed := c.dir.Exists(timerlog.WheelFile) || !c.dir.Exists(config.MarkerFile) || exportWasDue
+	needed := c.dir.Exists(timerlog.WheelFile) || !c.dir.Exists(layout.Marker) || exportWasDue
 	hasFileTimers := end > 0 && !c.inRocksDB
 	if missing && needed && hasFileTimers && c.dir.Exists(derive.CommitLogDir) {
 		c.report(finding.NoTimerProgress, finding.Warning, file, 0, "the file is missing or empty, but the store has timers")

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -27,13 +27,13 @@ import (
 //   - Until a client has pulled from the group's offset or before it, its pulls are sent there, and its commits past it are dropped.
 //   - A group without an offset may have joined too late for the backup. Its place is the end that the queue had before it joined.
 //     That only limits where it starts: with a stored offset instead, a group that reads from the first message would skip the rest.
-//   - Only [config.Restored] is stored, and it never changes. After a restart or a change of leader the clients follow once more.
+//   - Only [ownfile.Restored] is stored, and it never changes. After a restart or a change of leader the clients follow once more.
 //     That repeats what they had not committed. [ends.RestoreWindow] and [ends.RestoreTerm] put an end to it.
 //
 // Real resets are simpler, but fail. They are records, so a restored log would differ from its backup. They cannot name the groups
 // that the backup lacks. And the first client that follows one ends it, while a broadcasting group has many.
 type restore struct {
-	config.Restored
+	ownfile.RestorePoint
 	groups []string // of RocketMQ's tools, which keep no position
 
 	began atomic.Int64 // the store time of the first record after the restore, in ms; 0 until it is known
@@ -64,7 +64,10 @@ func (s *Service) loadRestore() (*restore, error) {
 		groups: names.SystemGroups(), places: map[place]int64{},
 		clients: map[pops.GroupQueueKey]map[string]*followed{}, settled: map[pops.GroupQueueKey]bool{},
 	}
-	switch err := s.store.SavedTable(&r.Restored); {
+	var file ownfile.Restored
+	err := s.store.SavedTable(&file)
+	r.RestorePoint = file.Content
+	switch {
 	case isDamaged(err):
 		s.logger.Error("consumers that ran before the last restore may skip messages; restart them, and remove the file", "err", err)
 	case err != nil && !errors.Is(err, errors.ErrUnsupported):

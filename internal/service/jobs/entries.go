@@ -184,10 +184,10 @@ func (s *Service) editOwnGroups(_ context.Context, edit func(*config.Subscriptio
 type ownFiles struct{ fsys mappedfile.FS }
 
 func (f ownFiles) LoadTable(t config.Table) error {
-	_, err := config.Load[mappedfile.File](f.fsys, t)
+	_, err := config.Load(f.fsys, t)
 	return err
 }
 
 func (f ownFiles) SaveTable(t config.Table) error {
-	return config.SaveChanges[mappedfile.File](f.fsys, t)
+	return config.SaveChanges(f.fsys, t)
 }

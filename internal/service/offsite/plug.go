@@ -7,14 +7,14 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 )
 
 // Store is what an uploader reads: an open store, or a directory. Calls of Look and End never overlap.
 type Store interface {
 	// Look begins a round. The marker has the dialect and the file sizes, and is older than all files of the view.
-	Look(ctx context.Context) (*snapshot.View, config.Marker, error)
+	Look(ctx context.Context) (*snapshot.View, ownfile.Marker, error)
 	// End makes the log durable, and returns the physical offset up to which only a cut can change it. A record starts at from,
 	// unless the log starts later.
 	End(ctx context.Context, from int64) (int64, error)

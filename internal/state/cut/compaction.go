@@ -57,7 +57,7 @@ func (p *Plan) Topics(line string) (*config.Topics, error) {
 		return nil, nil
 	}
 	table := &config.Topics{Line: line}
-	if _, err := config.Load[mappedfile.File](p.Log.FS, table); err != nil {
+	if _, err := config.Load(p.Log.FS, table); err != nil {
 		return nil, fmt.Errorf("the cut makes %s a compacted topic again, so correct or restore this file first: %w", p.Undeleted()[0].Topic, err)
 	}
 	for _, was := range p.Undeleted() {

@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -119,7 +120,7 @@ type Positions struct {
 }
 
 // PositionsOf decodes the positions in a store's marker. It returns nil for nil.
-func PositionsOf(fsys mappedfile.FS, stop *config.CleanStop) *Positions {
+func PositionsOf(fsys mappedfile.FS, stop *ownfile.CleanStop) *Positions {
 	if stop == nil {
 		return nil
 	}
@@ -137,21 +138,21 @@ func PositionsOf(fsys mappedfile.FS, stop *config.CleanStop) *Positions {
 
 // markerTime returns the modification time of the store's marker, or zero.
 func markerTime(fsys mappedfile.FS) time.Time {
-	entries, _ := fsys.ReadDir(path.Dir(config.MarkerFile)) // the marker itself was readable, and is enough
-	if info := infoOf(entries, path.Base(config.MarkerFile)); info != nil {
+	entries, _ := fsys.ReadDir(path.Dir(layout.Marker)) // the marker itself was readable, and is enough
+	if info := infoOf(entries, path.Base(layout.Marker)); info != nil {
 		return info.ModTime()
 	}
 	return time.Time{}
 }
 
 // StopOf encodes positions for the store's marker. gaps is the fingerprint of the log's gaps, which h does not include yet.
-func StopOf(fsys mappedfile.FS, h *Positions, gaps uint64, settled *int64) *config.CleanStop {
-	stop := &config.CleanStop{
+func StopOf(fsys mappedfile.FS, h *Positions, gaps uint64, settled *int64) *ownfile.CleanStop {
+	stop := &ownfile.CleanStop{
 		LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint ^ gaps, Dispatched: h.Dispatched, RedoEnd: h.RedoEnd, Units: h.Units,
 		Boot: mappedfile.BootID(fsys), Settled: settled,
 	}
 	if x := h.Index; x != nil {
-		stop.Index = &config.IndexMark{File: x.File, Header: x.Header.AppendTo(nil), Sum: x.Sum, State: x.State}
+		stop.Index = &ownfile.IndexMark{File: x.File, Header: x.Header.AppendTo(nil), Sum: x.Sum, State: x.State}
 	}
 	return stop
 }
@@ -171,7 +172,7 @@ func IndexMark(x *index.Index) (*index.Mark, error) {
 }
 
 // LogEndAt returns how far the log reached at the last stop or checkpoint, or 0. stop comes from the marker, and may be nil.
-func LogEndAt(stop *config.CleanStop) int64 {
+func LogEndAt(stop *ownfile.CleanStop) int64 {
 	if stop == nil {
 		return 0
 	}

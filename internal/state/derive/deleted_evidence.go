@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -30,7 +31,7 @@ func ReadDeletions(fsys mappedfile.FS) (*Deletions, error) {
 	aborted = aborted || abortErr != nil
 	var topics config.Topics
 	sound := sync.OnceValue(func() bool {
-		notice, err := config.Load[mappedfile.File](fsys, &topics)
+		notice, err := config.Load(fsys, &topics)
 		_, ofBroker := topics.Table.Get(names.SelfTestTopic)
 		return notice == nil && err == nil && ofBroker
 	})
@@ -99,7 +100,7 @@ func wasRocketMQLast(fsys mappedfile.FS, aborted bool, changedAfter func(time.Ti
 	if info == nil {
 		return true
 	}
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := ownfile.LoadMarker(fsys)
 	if err != nil || marker.Clean == nil {
 		return false
 	}

@@ -7,9 +7,9 @@ import (
 	"path"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -61,7 +61,7 @@ func (id *Identity) findLine(fsys mappedfile.FS, top map[string]bool) error {
 	if err := e.addFiles(fsys, id, top); err != nil {
 		return err
 	}
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := ownfile.LoadMarker(fsys)
 	hasMarker := err == nil // loading the marker again reports an error
 	marked55 := hasMarker && marker.Since55
 	e.since55 = top[layout.MessageDatabase] || marked55
@@ -187,7 +187,7 @@ func isRocketMQsWheel(fsys mappedfile.FS) bool {
 	if c, err := timerlog.ReadCheckpoint(fsys); err == nil {
 		return !c.Own && !c.Carried
 	}
-	marker, _ := safefile.ReadPrefix(fsys, config.MarkerFile, 1) // loading the marker reports an error
+	marker, _ := safefile.ReadPrefix(fsys, layout.Marker, 1) // loading the marker reports an error
 	return len(marker) == 0
 }
 
@@ -226,7 +226,7 @@ func InCheckpoint(d *dialect.Dialect, dispatched int64) int64 {
 
 // ShownEngine reports whether a store keeps its transactions in a state table, apart from what its dialect demands. known is
 // false if the store leaves the choice open.
-func ShownEngine(id *Identity, marker *config.Marker) (stateTable, known bool) {
+func ShownEngine(id *Identity, marker *ownfile.Marker) (stateTable, known bool) {
 	if marker.TransactionEngine != "" {
 		return marker.TransactionEngine == StateTableEngine, true
 	}

@@ -8,8 +8,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -100,13 +100,13 @@ func readJournalHead(fsys mappedfile.FS, dir string) (h journalHead) {
 	return h
 }
 
-// LoadMarker is [config.LoadMarker] for a reader of the log. A repair that cuts the log leaves the marker as it is, and so does RocketMQ.
+// LoadMarker is [ownfile.LoadMarker] for a reader of the log. A repair that cuts the log leaves the marker as it is, and so does RocketMQ.
 // So until the store writes its next marker, LoadMarker drops what the marker claims past such a cut.
 // A missing marker counts as empty.
-func LoadMarker(fsys mappedfile.FS) (*config.Marker, error) {
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+func LoadMarker(fsys mappedfile.FS) (*ownfile.Marker, error) {
+	marker, err := ownfile.LoadMarker(fsys)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &config.Marker{}, nil
+		return &ownfile.Marker{}, nil
 	}
 	if err != nil || marker.Clean == nil {
 		return marker, err
@@ -125,7 +125,7 @@ func LoadMarker(fsys mappedfile.FS) (*config.Marker, error) {
 }
 
 // stopBefore returns what is still true of a stop after the log was cut at a physical offset.
-func stopBefore(s config.CleanStop, at int64) *config.CleanStop {
+func stopBefore(s ownfile.CleanStop, at int64) *ownfile.CleanStop {
 	s.LogEnd, s.Dispatched = min(s.LogEnd, at), at
 	s.LastRecord, s.RedoEnd, s.Units, s.Index = -1, 0, 0, nil
 	if s.Settled != nil {

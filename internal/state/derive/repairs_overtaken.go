@@ -11,7 +11,7 @@ import (
 	"os"
 	"path"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -27,7 +27,7 @@ type patch struct {
 
 // MarkerSum returns a hash of the store's marker, which each release rewrites when it opens the store for writing.
 func MarkerSum(fsys mappedfile.FS) (string, error) {
-	b, err := safefile.Read(fsys, config.MarkerFile, MaxJournal)
+	b, err := safefile.Read(fsys, layout.Marker, MaxJournal)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}

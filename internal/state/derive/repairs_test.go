@@ -6,13 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 func FuzzAJournalOnlyLowersTheMarker(f *testing.F) {
-	files := fstest.MapFS{config.MarkerFile: {Data: []byte(`{"clean":{"logEnd":900,"lastRecord":800,"dispatched":900}}`)}}
+	files := fstest.MapFS{layout.Marker: {Data: []byte(`{"clean":{"logEnd":900,"lastRecord":800,"dispatched":900}}`)}}
 	sum, err := derive.MarkerSum(mappedfile.IOFS(files))
 	require.NoError(f, err)
 	for _, end := range []string{"100", "1000", "-1", "null", `"x"`} {

@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -57,7 +57,7 @@ func IsSound(s Size, saved, standard int64) bool {
 }
 
 // Sized returns a marker with the sizes that new derived files get: those that the files show, or else those of n.
-func Sized(id *Identity, n config.Marker) config.Marker {
+func Sized(id *Identity, n ownfile.Marker) ownfile.Marker {
 	n.QueueSegmentSize = id.Queue.Or(n.QueueSegmentSize)
 	n.StateSegmentSize, n.RedoSegmentSize = id.StateTable.Or(n.StateSegmentSize), id.Redo.Or(n.RedoSegmentSize)
 	n.IndexSlots, n.IndexEntries = cmp.Or(id.IndexSlots, n.IndexSlots), cmp.Or(id.IndexEntries, n.IndexEntries)

@@ -13,7 +13,7 @@ import (
 // of a table that loads without it, and reports whether it found one.
 func ReuseBackup(fsys mappedfile.FS, name string) bool {
 	for _, t := range []config.Table{&config.DelayOffsets{}, &config.ConsumerOffsets{}, &config.SubscriptionGroups{}, &config.Topics{}} {
-		notice, err := config.Load[mappedfile.File](fsys, t)
+		notice, err := config.Load(fsys, t)
 		if notice != nil || err != nil {
 			continue
 		}

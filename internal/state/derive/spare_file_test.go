@@ -10,7 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -18,7 +17,7 @@ import (
 func TestABackupIsNotEmptiedBeforeItsRenameIsDurable(t *testing.T) {
 	fsys := memfs.New()
 	table := &config.DelayOffsets{}
-	require.NoError(t, config.Save[mappedfile.File](fsys, table))
+	require.NoError(t, config.Save(fsys, table))
 	require.NoError(t, fsys.WriteFile(table.File()+".bak", []byte("{}")))
 	var failure error = syscall.EIO
 	require.False(t, derive.ReuseBackup(faultfs.On(fsys, faultfs.SyncDir, faultfs.Fail(&failure)), layout.Abort))

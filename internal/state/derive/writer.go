@@ -4,14 +4,14 @@ import (
 	"io/fs"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // CheckLine lets the marker correct id, and returns an error if the store cannot have the requested dialect. "" requests none.
-func CheckLine(id *Identity, marker *config.Marker, requested string) error {
+func CheckLine(id *Identity, marker *ownfile.Marker, requested string) error {
 	if id.Empty {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -29,10 +29,10 @@ type Table struct {
 // Load reads the table of a store. A missing or damaged file yields an empty table; see [Table.Damage].
 // After an error the table is empty too, so a reader that can do without it may ignore the error.
 func Load(fsys mappedfile.FS) (*Table, error) {
-	saved, damage, err := config.LoadIdleQueues[mappedfile.File](fsys)
+	saved, damage, err := ownfile.LoadIdleQueues(fsys)
 	t := &Table{damage: damage, next: make(map[names.Queue]int64, len(saved))}
 	for key, next := range saved {
-		topic, id, ok := config.SplitIdleKey(key)
+		topic, id, ok := ownfile.SplitIdleKey(key)
 		if ok && next > 0 {
 			t.next[names.Queue{Topic: topic, ID: id}] = next
 		}
@@ -117,9 +117,9 @@ func (t *Table) Save(fsys mappedfile.FS) error {
 
 // SaveCopy writes the file into another directory than the store's, such as that of a backup.
 func (t *Table) SaveCopy(fsys mappedfile.FS) error {
-	file := config.IdleQueues{}
+	file := ownfile.IdleQueues{}
 	for k, next := range t.All() {
-		file[config.IdleKey(k.Topic, k.ID)] = next
+		file[ownfile.IdleKey(k.Topic, k.ID)] = next
 	}
-	return config.SaveIdleQueues[mappedfile.File](fsys, file)
+	return ownfile.SaveIdleQueues(fsys, file)
 }

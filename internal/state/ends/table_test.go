@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -43,7 +43,7 @@ func TestATableWithoutChangesWritesNothing(t *testing.T) {
 	table.Raise("T", 0, 0)
 	table.Lower("T", 0, 0)
 	require.NoError(t, table.Save(fsys))
-	_, err := fsys.OpenFile(config.IdleQueuesFile, os.O_RDONLY, 0)
+	_, err := fsys.OpenFile(layout.Ends, os.O_RDONLY, 0)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
 
@@ -60,9 +60,9 @@ func TestAFailedSaveIsMadeUpForByTheNext(t *testing.T) {
 func TestADamagedFileYieldsAnEmptyTableAndTheReason(t *testing.T) {
 	fsys := memfs.New()
 	require.NoError(t, fsys.MkdirAll("config", 0o750))
-	require.NoError(t, fsys.WriteFile(config.IdleQueuesFile, []byte(`{"queues":{"T@0":`)))
+	require.NoError(t, fsys.WriteFile(layout.Ends, []byte(`{"queues":{"T@0":`)))
 	table := load(t, fsys)
-	require.ErrorContains(t, table.Damage(), config.IdleQueuesFile)
+	require.ErrorContains(t, table.Damage(), layout.Ends)
 	require.Empty(t, table.All())
 }
 

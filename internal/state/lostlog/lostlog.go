@@ -13,8 +13,8 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -72,8 +72,8 @@ func WithdrawMarker(fsys mappedfile.FS) error {
 	if err != nil || derive.LogEndAt(marker.Clean) == 0 {
 		return err
 	}
-	marker.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Boot: marker.Clean.Boot}
-	err = config.SaveMarker[mappedfile.File](fsys, marker)
+	marker.Clean = &ownfile.CleanStop{LogEnd: -1, LastRecord: -1, Boot: marker.Clean.Boot}
+	err = ownfile.SaveMarker(fsys, marker)
 	if errors.Is(err, syscall.ENOSPC) {
 		return nil
 	}

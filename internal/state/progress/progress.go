@@ -103,7 +103,7 @@ func (p *Tables) Save(fsys mappedfile.FS, log *commitlog.Log) error {
 	p.mu.Unlock()
 	_, _, err := log.Sync()
 	for i := 0; err == nil && i < len(tables); i++ {
-		err = config.SaveChanges[mappedfile.File](fsys, tables[i])
+		err = config.SaveChanges(fsys, tables[i])
 	}
 	if err != nil {
 		p.MarkUnsaved()

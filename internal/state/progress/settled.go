@@ -3,7 +3,7 @@ package progress
 import (
 	"math"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 )
 
 // All is what [Opening.Unsettled] and [Tables.Settled] return if the saved progress lacks nothing.
@@ -17,7 +17,7 @@ const (
 
 // Opening is what an opening knows about the previous run of a store.
 type Opening struct {
-	Stop         *config.CleanStop // from the store's marker, or nil
+	Stop         *ownfile.CleanStop // from the store's marker, or nil
 	Unclean      bool
 	NoCheckpoint bool // the file is missing, damaged or blank; a repair takes it away
 	Skipped      bool // recovery has skipped damage

@@ -1,7 +1,7 @@
 package progress
 
 import (
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -50,7 +50,7 @@ func (p *Tables) ApplyTrailer(from, to int64, offsets []batchlog.Offset) {
 //
 // The offset before a batch cannot show that alone, because the store's own program may have moved it after the last save.
 // So the store signs the file. Earlier releases, whose markers lack Settled, did not.
-func (p *Tables) Replay(stop *config.CleanStop, apply func() error) error {
+func (p *Tables) Replay(stop *ownfile.CleanStop, apply func() error) error {
 	p.KeepSignature()
 	if stop != nil && stop.Settled != nil && !p.offsets.Signed() && p.offsets.Table.Len() > 0 {
 		p.newer = map[batchlog.Offset]bool{}

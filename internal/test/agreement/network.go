@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -49,11 +50,11 @@ func (x *trial) outlivesLog(files fs.FS) bool {
 			return true
 		}
 	}
-	gaps, _, err := config.LoadIdleQueues[mappedfile.File](mappedfile.IOFS(files))
+	gaps, _, err := ownfile.LoadIdleQueues(mappedfile.IOFS(files))
 	check(err)
 	if slices.ContainsFunc(x.Queues, func(q names.Queue) bool {
 		unlisted := known.DeletedAt(q.Topic) > 0 || names.IsLight(q.Topic) // no request names it to a copy
-		return unlisted && (start > 0 || gaps[config.IdleKey(q.Topic, q.ID)] > 0 && !x.hasRecordOf(d, q))
+		return unlisted && (start > 0 || gaps[ownfile.IdleKey(q.Topic, q.ID)] > 0 && !x.hasRecordOf(d, q))
 	}) {
 		return true
 	}
@@ -89,7 +90,7 @@ func (x *trial) catchUp(master, follower *home) error {
 // Without such a table, the broker lists them by itself.
 func (x *trial) listQueues(h *home) {
 	var topics config.Topics
-	must(config.Load[mappedfile.File](h.memory, &topics))
+	must(config.Load(h.memory, &topics))
 	if topics.Table.Len() == 0 || names.PartialTable(topics.Table.Get) {
 		return
 	}
@@ -101,7 +102,7 @@ func (x *trial) listQueues(h *home) {
 		}
 		t.ReadQueues = max(t.ReadQueues, q.ID+1)
 	}
-	check(config.Save[mappedfile.File](h.memory, &topics))
+	check(config.Save(h.memory, &topics))
 }
 
 // followerTruncates steps back as the comment of package replica advises.

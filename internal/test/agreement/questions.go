@@ -12,11 +12,11 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -90,7 +90,7 @@ func (x *trial) consume(h *home) {
 
 // hasKeyedFormat reports whether a store's marker keeps out the releases that know no order keys.
 func hasKeyedFormat(h *home) bool {
-	return must(config.LoadMarker[mappedfile.File](mappedfile.IOFS(h.files()))).FormatVersion >= pops.FormatVersion
+	return must(ownfile.LoadMarker(mappedfile.IOFS(h.files()))).FormatVersion >= pops.FormatVersion
 }
 
 // checkFiles adds a fact with a name if a check finds an error.

@@ -207,7 +207,7 @@ func (s *Store) setUnit(at read.QueueUnit, u consumequeue.Unit) {
 
 // Save writes a file of settings.
 func (s *Store) Save(t config.Table) {
-	require.NoError(s.tb, config.Save[mappedfile.File](s.openDir(s.Dir), t))
+	require.NoError(s.tb, config.Save(s.openDir(s.Dir), t))
 }
 
 // Rebuild rebuilds the queues and swaps them in.

@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/test/grouptest"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -157,12 +156,12 @@ func (g *group) Append(_ context.Context, c *assembly.Change) error {
 }
 
 func (g *group) LoadTable(t config.Table) error {
-	_, err := config.Load[mappedfile.File](g.world.disk, t)
+	_, err := config.Load(g.world.disk, t)
 	return err
 }
 
 func (g *group) SaveTable(t config.Table) error {
-	return config.SaveChanges[mappedfile.File](g.world.disk, t)
+	return config.SaveChanges(g.world.disk, t)
 }
 
 func (g *group) Expire(int64) error         { return nil }

@@ -16,7 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -232,9 +231,9 @@ func (w *world) setPastEnd(at place) (saved bool) {
 func (w *world) editOffsets(at place) {
 	w.say("set by an edit of the file: clean %t", w.model.clean)
 	file := &config.ConsumerOffsets{Prefer: w.shape.ConsumerOffsetsFile}
-	must(config.Load[mappedfile.File](w.disk.power, file))
+	must(config.Load(w.disk.power, file))
 	file.Set(at.topic, strayGroup, at.id, at.offset)
-	check(config.Save[mappedfile.File](w.disk.power, file))
+	check(config.Save(w.disk.power, file))
 	w.disk.locked(func() { w.disk.room.fit(0) })
 	w.offsite.edited = true
 }

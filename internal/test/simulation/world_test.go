@@ -15,11 +15,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/test/grouptest"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -347,7 +346,7 @@ func (w *world) open() {
 
 // checkMarkerKept checks that no fault has cost the store its marker. The other files do not always show the dialect.
 func (w *world) checkMarkerKept() {
-	if _, err := config.LoadMarker[mappedfile.File](w.disk.power); err != nil && len(w.model.log) > 0 {
+	if _, err := ownfile.LoadMarker(w.disk.power); err != nil && len(w.model.log) > 0 {
 		fail("the store has lost its marker: %v", err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
@@ -21,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -64,7 +64,7 @@ func TestToolsCreateCompactionFilesOfTheProgramsSizes(t *testing.T) {
 		require.NoError(w, w.Compact(w.Context(), "T"))
 		w.stop()
 		if !withMarker {
-			require.NoError(w, os.Remove(filepath.Join(w.dir, config.MarkerFile)))
+			require.NoError(w, os.Remove(filepath.Join(w.dir, layout.Marker)))
 		}
 		w.cut(at)
 	}
@@ -256,7 +256,7 @@ func TestACutOfAllMessagesOfAQueueLeavesNoFileOfZeros(t *testing.T) {
 					at := w.put(&message.Message{Topic: "Other"}).PhysicalOffset
 					require.Equal(w, c.first, w.put(&message.Message{Topic: "T"}).QueueOffset)
 					w.stop()
-					require.NoError(w, os.RemoveAll(filepath.Join(w.dir, config.IdleQueuesFile)))
+					require.NoError(w, os.RemoveAll(filepath.Join(w.dir, layout.Ends)))
 					w.reopen(running)
 
 					next, inRocketMQ := c.first, int64(0)

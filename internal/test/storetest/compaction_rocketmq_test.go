@@ -60,7 +60,7 @@ func (r *rocketMQ) names(dir string) (names []string, exists bool) {
 
 func (r *rocketMQ) start() {
 	var table config.Topics
-	_, _ = config.Load[mappedfile.File](r.fsys, &table)
+	_, _ = config.Load(r.fsys, &table)
 	topic, listed := table.Table.Get("Prices")
 	isCompacted := listed && compactlog.IsCompacted(topic)
 	logs, hasLogs := r.names(compactlog.LogRoot + "/Prices/1")

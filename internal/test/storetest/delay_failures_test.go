@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -62,7 +61,7 @@ func TestADelayedMessageThatFailsHoldsUpNoOther(t *testing.T) {
 		require.EqualValues(t, 7, (*assembly.Store)(s).DelayOffsets()[2])
 		require.NoError(t, s.Close(t.Context()))
 		var saved config.DelayOffsets
-		_, err = config.Load[mappedfile.File](fsys, &saved)
+		_, err = config.Load(fsys, &saved)
 		require.NoError(t, err)
 		require.Zero(t, saved.Delivered.Len())
 	})

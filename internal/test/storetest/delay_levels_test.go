@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -41,7 +41,7 @@ func withOwnLevels(t *testing.T, line string, clean bool) (dir string, due []int
 		require.NoError(t, s.Checkpoint(t.Context()))
 		require.NoError(t, s.Abandon())
 	}
-	require.NoError(t, os.Remove(filepath.Join(dir, filepath.FromSlash(config.MarkerFile))))
+	require.NoError(t, os.Remove(filepath.Join(dir, filepath.FromSlash(layout.Marker))))
 	return dir, due
 }
 

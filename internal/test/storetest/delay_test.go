@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -157,11 +156,11 @@ func TestDelayProgressPastTheEndIsSetBack(t *testing.T) {
 		synctest.Wait()
 		require.NoError(t, s.Close(t.Context()))
 		ahead := &config.DelayOffsets{}
-		_, err = config.Load[mappedfile.File](fsys, ahead)
+		_, err = config.Load(fsys, ahead)
 		require.NoError(t, err)
 		ahead.Table.Set(1, 100)
 		ahead.Table.Set(2, 7) // a level without a queue
-		require.NoError(t, config.Save[mappedfile.File](fsys, ahead))
+		require.NoError(t, config.Save(fsys, ahead))
 		s = open(t, "", o)
 		for _, level := range []string{"1", "2"} {
 			_, err = s.Put(t.Context(), delayed(t, "of level "+level, level))

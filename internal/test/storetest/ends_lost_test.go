@@ -15,7 +15,6 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -196,7 +195,7 @@ type roomFromReserve struct {
 
 func (d roomFromReserve) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
 	if name == layout.Reserve {
-		d.Fail(crashfs.OpCreate, config.IdleQueuesFile+"*", nil)
+		d.Fail(crashfs.OpCreate, layout.Ends+"*", nil)
 	}
 	return d.FS.OpenFile(name, flag, perm)
 }
@@ -207,7 +206,7 @@ func TestAFullDiskThatPostponesTheReplayKeepsTheOffsetsOfLostMessages(t *testing
 	require.NoError(t, errors.Join(files.Remove(other+"/"+mappedfile.SegmentName(0)), files.Remove(other)))
 	disk := crashfs.New(files)
 	disk.Fail(crashfs.OpMkdir, other, syscall.ENOSPC)
-	disk.Fail(crashfs.OpCreate, config.IdleQueuesFile+"*", syscall.ENOSPC)
+	disk.Fail(crashfs.OpCreate, layout.Ends+"*", syscall.ENOSPC)
 	o.FS = roomFromReserve{disk}
 	s := open(t, "", o)
 	require.Positive(t, s.Stats().Undispatched)

@@ -13,12 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -103,7 +103,7 @@ func TestEveryWayToAskGivesTheSameEnd(t *testing.T) {
 		}},
 		{"a saved end", 5, 9, func(t *testing.T, s *rocketstore.Store, dir string, _ []rocketstore.PutResult) {
 			require.NoError(t, s.Close(t.Context()))
-			require.NoError(t, os.WriteFile(filepath.Join(dir, config.IdleQueuesFile), []byte(`{"queues":{"T@0":9}}`), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, layout.Ends), []byte(`{"queues":{"T@0":9}}`), 0o600))
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -234,7 +234,7 @@ func TestOpeningRestoresZeroedUnitsAtTheEndOfAnIdleQueue(t *testing.T) {
 				require.NoError(t, errors.Join(s.Checkpoint(t.Context()), s.Abandon()))
 			}
 			if strings.Contains(stop, "without") {
-				remove(t, filepath.Join(dir, config.MarkerFile))
+				remove(t, filepath.Join(dir, layout.Marker))
 			}
 			o := &rocketstore.Options{Recovery: recovery.Options{VerifyBytes: 1}}
 			healthy, _, err := rocketstore.Plan(t.Context(), dir, o)
@@ -259,7 +259,7 @@ func TestOpeningPadsALoneFileThatWasCutBetweenUnits(t *testing.T) {
 		s := open(t, dir, o)
 		putFive(t, s)
 		require.NoError(t, s.Close(t.Context()))
-		remove(t, filepath.Join(dir, config.MarkerFile))
+		remove(t, filepath.Join(dir, layout.Marker))
 		require.NoError(t, os.Truncate(filepath.Join(dir, "consumequeue/T/0", mappedfile.SegmentName(0)), c.cutTo))
 		s = open(t, dir, &rocketstore.Options{NoIndex: true})
 		require.Equal(t, c.want, s.Layout().QueueSegmentSize)

@@ -11,11 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/txstate"
 )
@@ -25,7 +24,7 @@ func TestAnOpeningThatCannotSaveTheMarkerMakesNoStateTable(t *testing.T) {
 	disk, o := memfs.New(), small()
 	o.Dialect, o.Transactions = "4.9", rocketstore.StateTable
 	o.FS = faultfs.On(disk, faultfs.Rename, func(c faultfs.Call) error {
-		if c.NewName == config.MarkerFile {
+		if c.NewName == layout.Marker {
 			return syscall.EACCES
 		}
 		return c.Do()
@@ -60,9 +59,9 @@ func TestACloseThatCannotSyncTheQueuesKeepsTheSavedEnds(t *testing.T) {
 	broken.Store(true)
 	require.ErrorIs(t, s.Close(t.Context()), syscall.EIO)
 
-	ends, _, err := config.LoadIdleQueues[mappedfile.File](s.disk)
+	ends, _, err := ownfile.LoadIdleQueues(s.disk)
 	require.NoError(t, err)
-	require.EqualValues(t, 3, ends[config.IdleKey("T", 0)])
+	require.EqualValues(t, 3, ends[ownfile.IdleKey("T", 0)])
 }
 
 func TestADropQueueThatFailsKeepsTheCompactedMessages(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -83,11 +84,11 @@ func TestAGroupPastTheEndSkipsNoLaterMessage(t *testing.T) {
 	}{
 		{"a torn tail", true, func(t *testing.T, s stopped) {
 			writeAt(t, filepath.Join(s.dir, "commitlog", mappedfile.SegmentName(0)), s.put[3].PhysicalOffset+40, make([]byte, 1000))
-			remove("consumequeue", "checkpoint", config.MarkerFile)(t, s)
+			remove("consumequeue", "checkpoint", layout.Marker)(t, s)
 		}, 5, "up to 5, but the queue ends at 3; the messages between are lost, so the queue continues at 5"},
 		{"a lost log", false, remove("commitlog", "consumequeue", "index"), 5, "the queue continues at 5"},
 		{
-			"only the files of config that RocketMQ has too", false, remove("commitlog", "consumequeue", "index", "checkpoint", config.MarkerFile),
+			"only the files of config that RocketMQ has too", false, remove("commitlog", "consumequeue", "index", "checkpoint", layout.Marker),
 			0, "config/consumerOffset.json: group G has read T/0 up to 5, but the queue ends at 0; no lost messages explain that, so the group continues at 0",
 		},
 		{"offsets from another store", false, offsets(9), 5, "the group continues at 5"},
@@ -148,7 +149,7 @@ func TestManyGroupsPastTheEndGiveFewWarnings(t *testing.T) {
 
 // The disk is full for one file. The store opens, and takes no put that a crash could hide from the group.
 func TestPutsWaitUntilTheMoveOfAGroupOrItsQueueIsSaved(t *testing.T) {
-	for file, crash := range map[string]bool{config.ConsumerOffsetsFile: false, config.IdleQueuesFile: true} {
+	for file, crash := range map[string]bool{config.ConsumerOffsetsFile: false, layout.Ends: true} {
 		t.Run(file, func(t *testing.T) {
 			var full atomic.Bool
 			o := small()

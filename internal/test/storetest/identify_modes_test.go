@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -54,5 +54,5 @@ func requireConvert(t *testing.T, dir, kind string) {
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, kind, refused.Kind)
 	require.Contains(t, refused.Text, "storectl convert DIR --to NEW")
-	require.NoFileExists(t, filepath.Join(dir, config.MarkerFile))
+	require.NoFileExists(t, filepath.Join(dir, layout.Marker))
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -24,7 +25,7 @@ func withoutRoomForMarker(t *testing.T) (_ *batcher, full *atomic.Bool) {
 	full = new(atomic.Bool)
 	s := newBatcher(t, func(o *rocketstore.Options) {
 		o.Dialect, o.FS = "5.3", faultfs.On(o.FS, faultfs.Write, func(c faultfs.Call) error {
-			if full.Load() && strings.HasPrefix(c.Name, config.MarkerFile) {
+			if full.Load() && strings.HasPrefix(c.Name, layout.Marker) {
 				return syscall.ENOSPC
 			}
 			return c.Do()
@@ -72,7 +73,7 @@ func TestPutsWaitForAMarkerThatClaimsTooMuch(t *testing.T) {
 
 	full.Store(false)
 	s.fill("T", 0, 1)
-	marker, err := config.LoadMarker[mappedfile.File](s.disk)
+	marker, err := ownfile.LoadMarker(s.disk)
 	require.NoError(t, err)
 	require.Equal(t, damaged.PhysicalOffset, marker.Clean.Dispatched)
 }

@@ -264,7 +264,7 @@ func TestBatchesFromBeforeACrashOverwriteNoNewerOffset(t *testing.T) {
 				require.NoError(w, os.WriteFile(file, []byte(tt.edit(string(text))), 0o600))
 
 				var seen config.ConsumerOffsets
-				_, err = config.Load[mappedfile.File](mappedfile.IOFS(os.DirFS(w.dir)), &seen)
+				_, err = config.Load(mappedfile.IOFS(os.DirFS(w.dir)), &seen)
 				require.NoError(w, err)
 				require.NoError(w, w.inspect().ApplyBatchOffsets(w.Context(), &seen))
 				at, _ := seen.At("T", "g", 0)

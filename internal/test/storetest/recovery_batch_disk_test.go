@@ -12,8 +12,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -150,7 +150,7 @@ func (h *handLog) serve(head handRecord, by string) {
 	if by == byNobody {
 		return
 	}
-	marker, masked := h.files()[config.MarkerFile], head
+	marker, masked := h.files()[layout.Marker], head
 	masked.Body = make([]byte, batchlog.HeadSize)
 	h.write(masked)
 	s := h.open()
@@ -161,7 +161,7 @@ func (h *handLog) serve(head handRecord, by string) {
 	}
 	h.write(head)
 	if by == byRocketMQClosed || by == byRocketMQKilled {
-		require.NoError(h.t, h.fs.WriteFile(config.MarkerFile, []byte(marker)))
+		require.NoError(h.t, h.fs.WriteFile(layout.Marker, []byte(marker)))
 	}
 }
 

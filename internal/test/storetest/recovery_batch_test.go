@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -165,7 +165,7 @@ func TestRecoveryOfADamagedBatch(t *testing.T) {
 				batch := h.layBatch(threeSegments)
 				h.write(batch...)
 				require.NoError(t, h.open().Close(t.Context()))
-				require.NoError(t, h.fs.Remove(config.MarkerFile))
+				require.NoError(t, h.fs.Remove(layout.Marker))
 				h.patch(batch[damaged].PhysicalOffset+4, []byte("junk"))
 				h.o.Recovery.VerifyBytes = 0
 				_, err := rocketstore.Open("", h.o)
@@ -276,12 +276,12 @@ func TestReadOnlyStoreShowsPartlyDispatchedBatches(t *testing.T) {
 	} {
 		t.Run(c.queue, func(t *testing.T) {
 			h := newHandLog(t, "5.3", 2)
-			marker := h.files()[config.MarkerFile]
+			marker := h.files()[layout.Marker]
 			for _, topics := range []string{"AB.", "ABA.", "BC", "DE"} {
 				h.write(h.layBatch(topics)...)
 			}
 			require.NoError(t, h.open().Abandon())
-			require.NoError(t, h.fs.WriteFile(config.MarkerFile, []byte(marker)))
+			require.NoError(t, h.fs.WriteFile(layout.Marker, []byte(marker)))
 			overwrite(t, h.fs, "consumequeue/"+c.queue+"/"+mappedfile.SegmentName(0), c.from, make([]byte, 100))
 			s, trailers := h.readOnly(), 0
 			require.Equal(t, [3]int{11, 11, 11}, h.shown(s, "ABCDE"))
@@ -307,7 +307,7 @@ func TestReadOnlyStoreShowsABatchThatACheckpointSplits(t *testing.T) {
 		before := h.files() // now only the index is behind
 		require.NoError(t, h.open().Abandon())
 		for name, b := range before {
-			if strings.HasPrefix(name, "index/") || name == config.MarkerFile {
+			if strings.HasPrefix(name, "index/") || name == layout.Marker {
 				require.NoError(t, h.fs.WriteFile(name, []byte(b)))
 			}
 		}

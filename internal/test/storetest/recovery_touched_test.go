@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -18,7 +18,7 @@ import (
 // ageMarker makes the store's marker older than its other files, whatever the resolution of file times.
 func ageMarker(t *testing.T, dir string) {
 	t.Helper()
-	require.NoError(t, os.Chtimes(filepath.Join(dir, config.MarkerFile), time.Time{}, time.Now().Add(-time.Hour)))
+	require.NoError(t, os.Chtimes(filepath.Join(dir, layout.Marker), time.Time{}, time.Now().Add(-time.Hour)))
 }
 
 func TestAQueueWrittenAfterTheCleanStopIsComparedWithTheLog(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -51,7 +51,7 @@ func idleStore(t *testing.T, more int) (dir string, fullSince int64) {
 	putRun(t, s, "Idle", more)
 	putRun(t, s, "Busy", 301)
 	require.NoError(t, s.Close(t.Context()))
-	remove(t, filepath.Join(dir, config.MarkerFile))
+	remove(t, filepath.Join(dir, layout.Marker))
 	return dir, fullSince
 }
 
@@ -96,7 +96,7 @@ func TestAPreparedSegmentDoesNotHideTheEndOfTheLog(t *testing.T) {
 	end := putRun(t, s, "Busy", 101)
 	next := filepath.Join(dir, "commitlog", mappedfile.SegmentName(lastSegment(s)+4096))
 	require.NoError(t, s.Close(t.Context()))
-	remove(t, filepath.Join(dir, config.MarkerFile))
+	remove(t, filepath.Join(dir, layout.Marker))
 	require.NoError(t, os.WriteFile(next, make([]byte, 4096), 0o600))
 	require.Equal(t, end, open(t, dir, shortWalk()).Report().LogEnd)
 }
@@ -168,7 +168,7 @@ func TestAQueueThatBeginsWithFillersDoesNotLengthenTheWalk(t *testing.T) {
 	end := putRun(t, s, "Late", 1)
 	require.NoError(t, s.Close(t.Context()))
 	// A slave that joined late has neither the first segment nor its units.
-	remove(t, filepath.Join(dir, config.MarkerFile))
+	remove(t, filepath.Join(dir, layout.Marker))
 	remove(t, filepath.Join(dir, "commitlog/00000000000000000000"))
 	units, err := os.ReadFile(queueFile(dir, "Late/0", 0))
 	require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -274,9 +275,9 @@ func TestEachWarning(t *testing.T) {
 			},
 		},
 		{
-			name: "the saved ends are damaged", clean: true, kind: recovery.KindIdleQueues, file: config.IdleQueuesFile, left: 10,
+			name: "the saved ends are damaged", clean: true, kind: recovery.KindIdleQueues, file: layout.Ends, left: 10,
 			harm: func(t *testing.T, h *harmed) {
-				require.NoError(t, os.WriteFile(h.path(config.IdleQueuesFile), []byte("{"), 0o600))
+				require.NoError(t, os.WriteFile(h.path(layout.Ends), []byte("{"), 0o600))
 			},
 		},
 		{

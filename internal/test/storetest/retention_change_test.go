@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -67,7 +67,7 @@ func TestKeepUnconsumedKnowsTheOpenWorkQueuesAndReachesTheMarker(t *testing.T) {
 	s.clock.Add(dayMs)
 	require.NoError(t, s.SetRetention(t.Context(), rocketstore.Retention{MaxAge: time.Hour, KeepUnconsumed: true}))
 	require.Equal(t, "T@idle", s.expireByRules().KeptFor)
-	marker, err := config.LoadMarker[mappedfile.File](s.disk)
+	marker, err := ownfile.LoadMarker(s.disk)
 	require.NoError(t, err)
 	require.True(t, marker.KeepUnconsumed)
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -88,10 +89,10 @@ func crashAfterLongGap(t *testing.T, o *rocketstore.Options, earlier string) {
 		s.SetConsumerOffset("T", "G", 0, 25)
 	}
 	require.NoError(t, s.Close(t.Context()))
-	require.NoError(t, config.SaveIdleQueues[mappedfile.File](o.FS, map[string]int64{config.IdleKey("T", 0): 130}))
+	require.NoError(t, ownfile.SaveIdleQueues(o.FS, map[string]int64{ownfile.IdleKey("T", 0): 130}))
 	if earlier == "cut" {
 		patchIn(t, o.FS, "commitlog", o.SegmentSize, first+88, "X")
-		require.NoError(t, o.FS.Remove(config.MarkerFile))
+		require.NoError(t, o.FS.Remove(layout.Marker))
 		again.Recovery = recovery.Options{OnDamage: recovery.CutAndKeep}
 	}
 	s = open(t, "", &again)

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -237,7 +237,7 @@ func TestRecordsFromAWrongClockAfterDamageAreNoLeftovers(t *testing.T) {
 		s.clock.Add(min(0, skew))
 		damaged := s.fill("T", 0, 3)[0]
 		require.NoError(t, s.Close(t.Context()))
-		s.removeAll(config.MarkerFile) // as RocketMQ leaves it
+		s.removeAll(layout.Marker) // as RocketMQ leaves it
 		overwriteLog(t, s.disk, damaged.PhysicalOffset+4, []byte{1})
 		_, err := rocketstore.Open("", s.opts)
 		require.ErrorIs(t, err, rocketstore.ErrCorrupt, name)

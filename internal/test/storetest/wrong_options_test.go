@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -84,7 +84,7 @@ func TestAnOptionThatContradictsAHealthyStoreIsNoDamage(t *testing.T) {
 		dir := storeOfEachFile(t, messages)
 		for _, withMarker := range []bool{true, false} {
 			if !withMarker {
-				require.NoError(t, os.Remove(filepath.Join(dir, config.MarkerFile)))
+				require.NoError(t, os.Remove(filepath.Join(dir, layout.Marker)))
 			}
 			before := golden.Snapshot(t, dir)
 			for _, c := range cases {
@@ -105,7 +105,7 @@ func TestAnOptionThatContradictsOnlyTheMarkerIsNoDamage(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, recovery.IndexDir)))
 	for want, o := range map[string]rocketstore.Options{"set it to 400": {QueueSegmentSize: 200}, "set it to 50": {IndexSlots: 7}} {
 		for _, err := range openEachWay(t, dir, o) {
-			requireWrongOptions(t, err, config.MarkerFile, want)
+			requireWrongOptions(t, err, layout.Marker, want)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func TestAnOptionThatContradictsOnlyTheMarkerIsNoDamage(t *testing.T) {
 // A file without keys does not show its shape, but its length shows the default one.
 func TestAnIndexShapeThatContradictsAFileWithoutKeysIsNoDamage(t *testing.T) {
 	dir := storeOfEachFile(t, 2)
-	require.NoError(t, os.Remove(filepath.Join(dir, config.MarkerFile)))
+	require.NoError(t, os.Remove(filepath.Join(dir, layout.Marker)))
 	files, err := filepath.Glob(filepath.Join(dir, recovery.IndexDir, "*"))
 	require.NoError(t, err)
 	require.NoError(t, os.Truncate(files[0], 0))
@@ -172,7 +172,7 @@ func TestAFileOfAWrongLengthIsDamageUnderTheRightOptions(t *testing.T) {
 			}
 			require.NoError(t, os.Truncate(files[len(files)-1], c.length))
 			if !c.withMarker {
-				require.NoError(t, os.Remove(filepath.Join(dir, config.MarkerFile)))
+				require.NoError(t, os.Remove(filepath.Join(dir, layout.Marker)))
 			}
 			_, err = rocketstore.Open(dir, o)
 			require.ErrorIs(t, err, rocketstore.ErrCorrupt)

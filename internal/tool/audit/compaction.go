@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -140,7 +140,7 @@ func (c *compaction) checkFiles(n Name, l *compactlog.Log, out *findings) {
 	}
 	switch _, end := l.Bounds(); {
 	case len(*out) > 0:
-	case len(files) > 0 && files[0].Start > 0 && readAt(c.store.FS(), config.MarkerFile, 0, 1) == nil: // only our trims remove it
+	case len(files) > 0 && files[0].Start > 0 && readAt(c.store.FS(), layout.Marker, 0, 1) == nil: // only our trims remove it
 		out.addf(BadLogFile, Error, path.Join(folders[0], mappedfile.SegmentName(0)), 0, "missing, with the queue offsets below %d", files[0].First)
 	case !c.store.Clean():
 	case c.dir.Covered(n) > end && c.dir.Covered(n) > c.store.Floor(n): // a removal may have failed to drop the position

@@ -17,12 +17,12 @@ import (
 	"os"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -133,9 +133,9 @@ type conversion struct {
 	rules            *dialect.Dialect // of the result
 	layout           read.Layout
 	sizes            read.Sizes
-	marker           config.Marker // of the source; zero if it has none
-	logStart, logEnd int64         // of the source's segments
-	keepBefore       int64         // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
+	marker           ownfile.Marker // of the source; zero if it has none
+	logStart, logEnd int64          // of the source's segments
+	keepBefore       int64          // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
 	queues           map[names.Queue]*sourceQueue
 	cluster          []byte // the last name that a record states
 	jobs             *pops.State
@@ -147,7 +147,7 @@ type conversion struct {
 	movedHalves map[int64]int64  // queue offsets of the originals, by those of their copies; see addTransactions
 	added       int64            // records after those of the source
 	// clean tells the first opening that all records are dispatched.
-	clean config.CleanStop
+	clean ownfile.CleanStop
 }
 
 func (c *conversion) write(ctx context.Context) error {

@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -58,7 +59,7 @@ func openStore(t *testing.T, dir string) *rocketstore.Store {
 func load(t *testing.T, dir string, tables ...config.Table) {
 	t.Helper()
 	for _, table := range tables {
-		_, err := config.Load[mappedfile.File](mappedfile.IOFS(os.DirFS(dir)), table)
+		_, err := config.Load(mappedfile.IOFS(os.DirFS(dir)), table)
 		require.NoError(t, err)
 	}
 }
@@ -171,7 +172,7 @@ func TestACopyOfAConvertedStoreKeepsDeletedTopicsDeleted(t *testing.T) {
 	const name = "rocksdb-aged-5.3.3"
 	dir, _ := run(t, golden.UnpackMode(t, name), convert.Options{})
 	earlier := time.Now().Add(-time.Hour) // the marker was copied long before the queues
-	require.NoError(t, os.Chtimes(filepath.Join(dir, config.MarkerFile), earlier, earlier))
+	require.NoError(t, os.Chtimes(filepath.Join(dir, layout.Marker), earlier, earlier))
 	requireMessages(t, dir, golden.LoadMode(t, name))
 }
 

@@ -95,7 +95,7 @@ func (c *conversion) addJobs(add func(*message.Message) error) error {
 // brokerNames returns the names that RocketMQ must find in a check point. A broker lists a topic for each, except in config/rdb.
 func (c *conversion) brokerNames() (cluster, broker string) {
 	var topics config.Topics
-	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(c.source.FS()), &topics) // writeSettings reports errors
+	_, _ = config.Load(mappedfile.IOFS(c.source.FS()), &topics) // writeSettings reports errors
 	for topic := range topics.Table.All() {
 		if name, ok := strings.CutPrefix(topic, names.RevivePrefix); ok {
 			cluster = name

@@ -6,7 +6,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // moveOffsets gives the consumer offsets to the file that a broker with enableLmq reads, if the source had such a broker.
@@ -16,7 +15,7 @@ func (c *conversion) moveOffsets() error {
 		return nil
 	}
 	c.notef("the offsets of all groups are in %s: a real broker needs enableLmq=true to find them", offsets.File())
-	if err := config.Save[mappedfile.File](c.target, &offsets); err != nil || offsets.Ignored() != "" {
+	if err := config.Save(c.target, &offsets); err != nil || offsets.Ignored() != "" {
 		return err
 	}
 	for _, name := range []string{layout.ConsumerOffsets, layout.ConsumerOffsets + layout.Backup} {

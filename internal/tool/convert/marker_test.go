@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -17,12 +17,12 @@ import (
 )
 
 func TestChoicesThatOnlyTheMarkerShowsAreKept(t *testing.T) {
-	choices := func(t *testing.T, dir string) *config.Marker {
+	choices := func(t *testing.T, dir string) *ownfile.Marker {
 		t.Helper()
 		s, err := rocketstore.Open(dir, nil)
 		require.NoError(t, err)
 		require.NoError(t, s.Close(t.Context()))
-		marker, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(os.DirFS(dir)))
+		marker, err := ownfile.LoadMarker(mappedfile.IOFS(os.DirFS(dir)))
 		require.NoError(t, err)
 		marker.Clean = nil
 		return marker

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
@@ -67,7 +68,7 @@ func (c *conversion) writeMessages(ctx context.Context) (err error) {
 		}
 	}
 	c.compareQueues(ctx, queues)
-	c.clean = config.CleanStop{
+	c.clean = ownfile.CleanStop{
 		LogEnd: log.next, Dispatched: log.next, LastRecord: log.last, Fingerprint: recovery.Fingerprint(queues, keys, nil),
 	}
 	if err := queues.Sync(0); err != nil {
@@ -217,7 +218,7 @@ func (c *conversion) keepExpiredQueues(queues *consumequeue.Table) error {
 // keepEnds appends fillers to the queues whose last messages are lost, where their offsets must not be used again.
 func (c *conversion) keepEnds(ctx context.Context, queues *consumequeue.Table) error {
 	var offsets config.ConsumerOffsets
-	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(c.source.FS()), &offsets) // writeSettings reports errors
+	_, _ = config.Load(mappedfile.IOFS(c.source.FS()), &offsets) // writeSettings reports errors
 	if err := c.source.ApplyBatchOffsets(ctx, &offsets); err != nil {
 		return err
 	}

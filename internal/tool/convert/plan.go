@@ -10,11 +10,11 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -93,7 +93,7 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 // readMarker loads the source's marker. It has the sizes of files that are missing or cut short.
 func (c *conversion) readMarker() {
 	fsys := mappedfile.IOFS(c.source.FS())
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := ownfile.LoadMarker(fsys)
 	if err != nil {
 		return
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // writeSettings copies the files under config and adapts them to the result.
@@ -53,14 +53,14 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 		c.reportMember(layout.Groups, "forbiddenTable.", "the topics that single groups may not read")
 		c.reportMember(layout.QueueMappings, "topicQueueMappingInfoMap.", "the mappings of static topics")
 	}
-	marker := &config.Marker{
+	marker := &ownfile.Marker{
 		Dialect: c.rules.Name, Since55: c.rules.IndexesTags, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
 		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: cmp.Or(c.opts.DelayLevels, c.marker.DelayLevels), Clean: &c.clean,
 		FormatVersion: c.marker.FormatVersion, KeepUnconsumed: c.marker.KeepUnconsumed, RefuseWhenFull: c.marker.RefuseWhenFull,
 		RecordCRC:         c.marker.RecordCRC,
 		CompactionLogSize: c.marker.CompactionLogSize, CompactionQueueSize: c.marker.CompactionQueueSize,
 	}
-	return config.SaveMarker[mappedfile.File](c.target, marker)
+	return ownfile.SaveMarker(c.target, marker)
 }
 
 func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) error {
@@ -93,7 +93,7 @@ func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) e
 
 // load reads a table of the result and reports whether that worked.
 func (c *conversion) load(t config.Table) bool {
-	notice, err := config.Load[mappedfile.File](c.target, t)
+	notice, err := config.Load(c.target, t)
 	if err != nil {
 		c.lostf("settings that cannot be read: %v", err)
 	} else if notice != nil {
@@ -138,7 +138,7 @@ func (c *conversion) adaptTopics() error {
 		}
 		plain.Table.Set(name, topic)
 	}
-	return config.Save[mappedfile.File](c.target, &plain)
+	return config.Save(c.target, &plain)
 }
 
 // addDeliveries adds the deliveries of delayed messages that a crash has kept out of the saved progress. It also makes the first
@@ -159,7 +159,7 @@ func (c *conversion) addDeliveries(ctx context.Context) error {
 	if maps.Equal(before, maps.Collect(delays.Table.All())) {
 		return nil
 	}
-	return config.Save[mappedfile.File](c.target, &delays)
+	return config.Save(c.target, &delays)
 }
 
 // adaptOffsets lowers the progress in queues that have become shorter. Otherwise readers would skip the next messages.
@@ -177,10 +177,10 @@ func (c *conversion) adaptOffsets(ctx context.Context) (err error) {
 	}
 	cut.Lower(tables, c.endFor)
 	if hasGroups && !slices.Equal(offsets, tables.List()) {
-		err = config.Save[mappedfile.File](c.target, &groups)
+		err = config.Save(c.target, &groups)
 	}
 	if err == nil && hasDelays && !maps.Equal(levels, tables.DelayOffsets()) {
-		err = config.Save[mappedfile.File](c.target, &delays)
+		err = config.Save(c.target, &delays)
 	}
 	return err
 }

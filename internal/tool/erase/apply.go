@@ -10,8 +10,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -62,7 +62,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 
 // dropIndexChecksum removes the checksum of the last index file from the store's marker.
 func (p *Plan) dropIndexChecksum() error {
-	marker, err := config.LoadMarker[mappedfile.File](p.fsys)
+	marker, err := ownfile.LoadMarker(p.fsys)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -73,7 +73,7 @@ func (p *Plan) dropIndexChecksum() error {
 		return nil
 	}
 	marker.Clean.Index = nil
-	return config.SaveMarker[mappedfile.File](p.fsys, marker)
+	return ownfile.SaveMarker(p.fsys, marker)
 }
 
 // patch writes the blanked pieces of a file whose old content is b.

@@ -10,9 +10,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -58,7 +58,7 @@ func (p *Plan) planIndex(ctx context.Context) error {
 	if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 		return err
 	}
-	marker, err := config.LoadMarker[mappedfile.File](p.fsys)
+	marker, err := ownfile.LoadMarker(p.fsys)
 	if err == nil && usual.Slots == 0 {
 		usual = index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {

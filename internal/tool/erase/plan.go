@@ -142,7 +142,7 @@ func (p *Plan) readTopics(context.Context) error {
 		p.topics[e.Name()] = true
 	}
 	var table config.Topics
-	_, _ = config.Load[mappedfile.File](p.fsys, &table) // the folders have the same names, unless queues are in RocksDB
+	_, _ = config.Load(p.fsys, &table) // the folders have the same names, unless queues are in RocksDB
 	for name := range table.Table.All() {
 		p.topics[name] = true
 	}

@@ -33,7 +33,7 @@ func LoadTables(d *forensics.Dir, report func(finding.Finding)) *Tables {
 }
 
 func loadTable(d *forensics.Dir, t config.Table, report func(finding.Finding)) {
-	notice, err := config.Load[mappedfile.File](mappedfile.IOFS(d.FS()), t)
+	notice, err := config.Load(mappedfile.IOFS(d.FS()), t)
 	if notice != nil {
 		report(finding.Finding{Kind: finding.BackupInUse, Severity: finding.Warning, File: notice.File, Text: notice.Text})
 	}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -195,7 +195,7 @@ func (s *Step) check() error {
 // save sets the state and replaces the journal file atomically.
 func (j *Journal) save(fsys mappedfile.FS, state State) error {
 	runsSteps := state == Begun || state == Undoing
-	changesMarker := func(s Step) bool { return s.File == config.MarkerFile }
+	changesMarker := func(s Step) bool { return s.File == layout.Marker }
 	if runsSteps && state != j.State && !slices.ContainsFunc(j.Steps, changesMarker) {
 		var err error
 		if j.Note, err = derive.MarkerSum(fsys); err != nil {

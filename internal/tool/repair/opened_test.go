@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -21,7 +21,7 @@ import (
 func TestAnInterruptedRepairDoesNotOverwriteLaterMessages(t *testing.T) {
 	for name, writer := range map[string]func(t *testing.T, dir string, end int64){
 		"the first release, which rewrites the marker": func(t *testing.T, dir string, _ int64) {
-			require.NoError(t, os.WriteFile(filepath.Join(dir, config.MarkerFile), []byte(`{"dialect":"4.9"}`), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, layout.Marker), []byte(`{"dialect":"4.9"}`), 0o600))
 		},
 		"the second and third, which leave a sign": func(t *testing.T, dir string, _ int64) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "lost+found", "repair.1", "opened"), nil, 0o600))

@@ -51,7 +51,7 @@ func (p *plan) takeBack(ctx context.Context, at int64) error {
 	}
 	tables, before := progress.New("", ""), map[string][]byte{}
 	for _, t := range tables.Files() {
-		if _, err := config.Load[mappedfile.File](p.fsys, t); err == nil { // a damaged file needs a repair of its own
+		if _, err := config.Load(p.fsys, t); err == nil { // a damaged file needs a repair of its own
 			before[t.File()], _ = config.Text(t)
 		} else if _, damaged := errors.AsType[*config.DamageError](err); !damaged {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -26,7 +27,7 @@ func (r *Repair) RestoreConfig(ctx context.Context) (*Journal, error) {
 			return nil, err
 		}
 		damaged := f.Kind == finding.BadFile && path.Dir(f.File) == configDir
-		if damaged && !config.BackupReadable(r.fsys, f.File) {
+		if damaged && !config.BackupReadable(r.fsys, f.File, ownfile.Tables()...) {
 			lost = append(lost, r.noBackup(f))
 			continue
 		}

@@ -73,7 +73,7 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 	offsets := p.offsets
 	if offsets == nil {
 		offsets = &config.ConsumerOffsets{}
-		_, _ = config.Load[mappedfile.File](p.fsys, offsets) // a damaged file needs a repair of its own
+		_, _ = config.Load(p.fsys, offsets) // a damaged file needs a repair of its own
 	}
 	if l.keepsOffsets {
 		if err := p.dir.ApplyBatchOffsets(ctx, offsets); err != nil {

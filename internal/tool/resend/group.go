@@ -92,7 +92,7 @@ func (r *run) findPopping(ctx context.Context) (map[pops.Key]bool, error) {
 func (r *run) ensureTopic(topic string) error {
 	if _, listed := r.tables.Topics.Table.Get(topic); !listed && !r.created[topic] && isRetry(topic) && r.SaveTable != nil {
 		topics := new(config.Topics) // that of r.tables is empty if the file cannot be read
-		if _, err := config.Load[mappedfile.File](mappedfile.IOFS(r.dir.FS()), topics); err != nil {
+		if _, err := config.Load(mappedfile.IOFS(r.dir.FS()), topics); err != nil {
 			return err
 		}
 		state.ListTopic(topics, topic, 1)

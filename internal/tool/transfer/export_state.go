@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -134,7 +135,7 @@ func (s *stateExporter) begin(ctx context.Context) error {
 	}
 	release()
 	line := StateLine{State: stateBegin, Dialect: deriver.Dialect.Name, DelayLevels: deriver.Levels.String(), File: s.dir.OffsetsFile()}
-	marker, err := config.LoadMarker[mappedfile.File](s.fsys)
+	marker, err := ownfile.LoadMarker(s.fsys)
 	if err == nil && !deriver.Dialect.HasStateTable && marker.TransactionEngine == rocketstore.StateTable.String() {
 		line.Transactions = marker.TransactionEngine
 	}
@@ -145,7 +146,7 @@ func (s *stateExporter) begin(ctx context.Context) error {
 
 // load reads a table, and returns the name of the file that has it.
 func (s *stateExporter) load(t config.Table) (string, error) {
-	notice, err := config.Load[mappedfile.File](s.fsys, t)
+	notice, err := config.Load(s.fsys, t)
 	if err != nil {
 		return "", fmt.Errorf("%w; correct the file, or export without --state", err)
 	}

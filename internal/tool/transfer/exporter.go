@@ -97,7 +97,7 @@ func (x *Exporter) readDelays(ctx context.Context) {
 	}
 	x.hasReadDelays = true
 	var saved config.DelayOffsets
-	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(x.dir.FS()), &saved) // without it, import finds the delivered copies
+	_, _ = config.Load(mappedfile.IOFS(x.dir.FS()), &saved) // without it, import finds the delivered copies
 	x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
 	if deriver, release, err := x.dir.Deriver("", func(finding.Finding) {}); err == nil { // else import assumes the default levels
 		x.levels = deriver.Levels

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -74,13 +75,13 @@ func (f *finisher) saveOffsets(fsys mappedfile.FS) error {
 		return nil
 	}
 	offsets := &config.ConsumerOffsets{Line: f.line, Prefer: f.offsetsFile}
-	if _, err := config.Load[mappedfile.File](fsys, offsets); err != nil {
+	if _, err := config.Load(fsys, offsets); err != nil {
 		return err
 	}
 	for key, queues := range f.state.offsets.Table.All() {
 		offsets.Table.Set(key, queues)
 	}
-	return config.Save[mappedfile.File](fsys, offsets)
+	return config.Save(fsys, offsets)
 }
 
 func (f *finisher) saveDelays(fsys mappedfile.FS) error {
@@ -91,7 +92,7 @@ func (f *finisher) saveDelays(fsys mappedfile.FS) error {
 	for _, id := range slices.Sorted(maps.Keys(f.done.deliveredTo)) {
 		delays.Table.Set(id+1, f.done.deliveredTo[id])
 	}
-	return config.Save[mappedfile.File](fsys, delays)
+	return config.Save(fsys, delays)
 }
 
 // askForReview makes the first opening look for commits without op messages, which a crash of the source may have left.
@@ -99,12 +100,12 @@ func (f *finisher) askForReview(fsys mappedfile.FS) error {
 	if !f.hasHalves {
 		return nil
 	}
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := ownfile.LoadMarker(fsys)
 	if err != nil || marker.Clean == nil {
 		return err
 	}
 	marker.Clean.Settled = new(int64(0))
-	return config.SaveMarker[mappedfile.File](fsys, marker)
+	return ownfile.SaveMarker(fsys, marker)
 }
 
 // clampCheckpoint limits the checkpoint's times to the latest store time. Imported records were stored in the past, and

@@ -294,7 +294,7 @@ func TestBatchRecordsOf5xBecomeOrdinaryMessages(t *testing.T) {
 	require.Greater(t, unpacked, 34)
 	to := copyWithState(t, from)
 	var topics config.Topics
-	_, err = config.Load[mappedfile.File](mappedfile.IOFS(os.DirFS(to)), &topics)
+	_, err = config.Load(mappedfile.IOFS(os.DirFS(to)), &topics)
 	require.NoError(t, err)
 	for _, topic := range topics.Table.All() {
 		kind, _ := topic.Attributes.Get(queueTypeAttribute)

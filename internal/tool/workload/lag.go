@@ -85,7 +85,7 @@ func (s *sampler) readProgress(ctx context.Context) (*config.ConsumerOffsets, *f
 	ctx, cancel := context.WithTimeout(ctx, phaseTime/2)
 	defer cancel()
 	offsets := &config.ConsumerOffsets{}
-	_, loadErr := config.Load[mappedfile.File](mappedfile.IOFS(s.dir.FS()), offsets)
+	_, loadErr := config.Load(mappedfile.IOFS(s.dir.FS()), offsets)
 	batchErr := s.dir.ApplyBatchOffsets(ctx, offsets)
 	removals, err := s.dir.Catalog(ctx, func(finding.Finding) {})
 	return offsets, removals, errors.Join(loadErr, batchErr, err)

@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -28,8 +27,8 @@ func TestMetricsSurviveAnyTextInNames(t *testing.T) {
 			offsets.Set(topic, group, 0, 1)
 		}
 	}
-	require.NoError(t, config.Save[mappedfile.File](fsys, offsets))
-	require.NoError(t, config.Save[mappedfile.File](fsys, topics))
+	require.NoError(t, config.Save(fsys, offsets))
+	require.NoError(t, config.Save(fsys, topics))
 	o := broker.Options{Dir: dir}
 	o.Store.SegmentSize, o.Store.IndexSlots, o.Store.IndexEntries = 1<<20, 100, 400
 	b, err := broker.New(t.Context(), &o)

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
@@ -144,14 +144,14 @@ func (t *Import) Publish() error {
 
 // recordFinalPlace writes the target's path into the store's marker. A store that has moved forgets its log directories.
 func (t *Import) recordFinalPlace(fsys mappedfile.FS) error {
-	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := ownfile.LoadMarker(fsys)
 	if err != nil || marker.Log == nil {
 		return err
 	}
 	if marker.Log.Store, err = filepath.EvalSymlinks(absolutePath(t.dir)); err != nil {
 		return err
 	}
-	return config.SaveMarker[mappedfile.File](fsys, marker)
+	return ownfile.SaveMarker(fsys, marker)
 }
 
 // moveEntries moves entries of one folder to another. It replaces nothing, and the caller syncs both folders.

@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -65,7 +65,7 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 	for _, name := range golden.Releases() {
 		t.Run(name, func(t *testing.T) {
 			dir, o := golden.Unpack(t, name), &rocketstore.Options{HoldDelayed: true}
-			markerFile := filepath.Join(dir, config.MarkerFile)
+			markerFile := filepath.Join(dir, layout.Marker)
 			markerAfterClose := func(s *rocketstore.Store) string {
 				require.NoError(t, s.Close(t.Context()))
 				marker, err := os.ReadFile(markerFile)
@@ -116,7 +116,7 @@ func TestATopicOfAnEarlierStoreBecomesCompacted(t *testing.T) {
 			require.NoError(t, err)
 			require.NotEmpty(t, done.Files)
 			require.NoError(t, s.Close(t.Context()))
-			marker, err := os.ReadFile(filepath.Join(dir, config.MarkerFile))
+			marker, err := os.ReadFile(filepath.Join(dir, layout.Marker))
 			require.NoError(t, err)
 			require.Contains(t, string(marker), `"formatVersion": 7`)
 			require.Equal(t, want, bodies(open(t, dir, o)))

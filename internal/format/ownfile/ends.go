@@ -1,4 +1,4 @@
-package config
+package ownfile
 
 import (
 	"encoding/json"
@@ -8,11 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-// IdleQueuesFile holds the [IdleQueues]. RocketMQ ignores it.
-const IdleQueuesFile = layout.Ends
 
 // IdleQueues holds the saved ends: it maps "topic@queueId" to the next offset of a queue whose files may not show it.
 // An example is a queue whose files were all removed by retention.
@@ -31,34 +30,18 @@ func SplitIdleKey(key string) (topic string, queueID int32, ok bool) {
 	return key[:i], int32(id), true
 }
 
-// ByTopic returns the offsets by topic and queue id.
-func (q IdleQueues) ByTopic() map[string]map[int32]int64 {
-	queues := make(map[string]map[int32]int64)
-	for key, at := range q {
-		topic, id, ok := SplitIdleKey(key)
-		if !ok {
-			continue
-		}
-		if queues[topic] == nil {
-			queues[topic] = make(map[int32]int64)
-		}
-		queues[topic][id] = at
-	}
-	return queues
-}
-
-// LoadIdleQueues reads [IdleQueuesFile]. A missing file yields no queues. So does an unreadable one, with the reason in
+// LoadIdleQueues reads the saved ends. A missing file yields no queues. So does an unreadable one, with the reason in
 // damaged; its queues then restart at offset 0, as in RocketMQ.
-func LoadIdleQueues[F File](fsys FS[F]) (q IdleQueues, damaged, err error) {
+func LoadIdleQueues(fsys mappedfile.FS) (q IdleQueues, damaged, err error) {
 	var file struct {
 		Queues IdleQueues `json:"queues"`
 	}
-	damaged, err = readJSON(fsys, IdleQueuesFile, maxFile, &file)
+	damaged, err = read(fsys, layout.Ends, layout.MaxSettings, func(b []byte) error { return json.Unmarshal(b, &file) })
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
 	if damaged != nil {
-		return IdleQueues{}, fmt.Errorf("%s: %w", IdleQueuesFile, damaged), nil
+		return IdleQueues{}, fmt.Errorf("%s: %w", layout.Ends, damaged), nil
 	}
 	for key, at := range file.Queues {
 		if at < 0 {
@@ -71,15 +54,15 @@ func LoadIdleQueues[F File](fsys FS[F]) (q IdleQueues, damaged, err error) {
 	return file.Queues, nil, nil
 }
 
-// SaveIdleQueues writes [IdleQueuesFile] atomically and durably. If the file would be too large to load, it changes
-// nothing and returns [ErrTooLarge].
-func SaveIdleQueues[F File](fsys FS[F], q IdleQueues) error {
+// SaveIdleQueues writes the saved ends atomically and durably. If the file would be too large to load, it changes
+// nothing and returns [config.ErrTooLarge].
+func SaveIdleQueues(fsys mappedfile.FS, q IdleQueues) error {
 	b, err := json.MarshalIndent(map[string]IdleQueues{"queues": q}, "", "\t")
 	if err != nil {
 		return err
 	}
-	if len(b) > maxFile {
-		return fmt.Errorf("%s was not changed: %w: %d bytes, the limit is %d", IdleQueuesFile, ErrTooLarge, len(b), maxFile)
+	if len(b) > layout.MaxSettings {
+		return fmt.Errorf("%s was not changed: %w: %d bytes, the limit is %d", layout.Ends, config.ErrTooLarge, len(b), layout.MaxSettings)
 	}
-	return replaceFile(fsys, IdleQueuesFile, b)
+	return replaceFile(fsys, layout.Ends, b)
 }

@@ -1,4 +1,4 @@
-package config
+package ownfile
 
 import (
 	"bytes"
@@ -8,11 +8,10 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-// MarkerFile holds the [Marker]. RocketMQ ignores it.
-const MarkerFile = layout.Marker
 
 // Marker records a store's dialect and file sizes, which RocketMQ's own files do not state. It is written when a store is
 // opened for writing.
@@ -78,22 +77,25 @@ type IndexMark struct {
 	State  []byte `json:"state"`
 }
 
-// LoadMarker reads [MarkerFile]. If the file is missing or unreadable, the error matches fs.ErrNotExist, and the caller
+// LoadMarker reads the marker. If the file is missing or unreadable, the error matches fs.ErrNotExist, and the caller
 // infers the settings from the store's other files.
-func LoadMarker[F File](fsys FS[F]) (m *Marker, err error) {
-	m = new(Marker)
-	damaged, err := readJSON(fsys, MarkerFile, layout.Limit(MarkerFile), m)
+func LoadMarker(fsys mappedfile.FS) (*Marker, error) {
+	var file config.Extra[Marker] // accepts what an editor leaves, such as a byte order mark or a comment
+	damaged, err := read(fsys, layout.Marker, layout.Limit(layout.Marker), func(b []byte) error { return config.Decode(b, &file) })
 	if err != nil {
 		return nil, err
 	}
 	if damaged != nil {
-		return nil, fmt.Errorf("%s: %w: %w", MarkerFile, fs.ErrNotExist, damaged)
+		return nil, fmt.Errorf("%s: %w: %w", layout.Marker, fs.ErrNotExist, damaged)
 	}
-	if !m.validSizes() {
-		return nil, fmt.Errorf("%s: %w: invalid file sizes", MarkerFile, fs.ErrNotExist)
+	if !file.Content.validSizes() {
+		return nil, fmt.Errorf("%s: %w: invalid file sizes", layout.Marker, fs.ErrNotExist)
 	}
-	return m, nil
+	return &file.Content, nil
 }
+
+// File returns "config/rocketstore.json".
+func (Marker) File() string { return layout.Marker }
 
 // validSizes reports whether a store can have these file sizes.
 func (m *Marker) validSizes() bool {
@@ -106,27 +108,27 @@ func (m *Marker) validSizes() bool {
 		holdsWhole(m.RedoSegmentSize, unitSize)
 }
 
-// SaveMarker writes [MarkerFile] atomically and durably.
-func SaveMarker[F File](fsys FS[F], m *Marker) error {
+// SaveMarker writes the marker atomically and durably.
+func SaveMarker(fsys mappedfile.FS, m *Marker) error {
 	b, err := json.MarshalIndent(m, "", "\t")
 	if err != nil {
 		return err
 	}
-	return replaceFile(fsys, MarkerFile, b)
+	return replaceFile(fsys, layout.Marker, b)
 }
 
-// OverwriteMarker writes [MarkerFile] in place, for a disk without room for a second file. If the file is missing, the
+// OverwriteMarker writes the marker in place, for a disk without room for a second file. If the file is missing, the
 // error matches fs.ErrNotExist. A power cut may leave it unreadable, which counts as missing.
-func OverwriteMarker[F File](fsys FS[F], m *Marker) error {
+func OverwriteMarker(fsys mappedfile.FS, m *Marker) error {
 	b, err := json.MarshalIndent(m, "", "\t")
 	if err != nil {
 		return err
 	}
-	return overwrite(fsys, MarkerFile, b)
+	return overwrite(fsys, layout.Marker, b)
 }
 
 // overwrite replaces the JSON in an existing file with a single write, which a kill cannot split.
-func overwrite[F File](fsys FS[F], name string, b []byte) (err error) {
+func overwrite(fsys mappedfile.FS, name string, b []byte) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -136,7 +138,7 @@ func overwrite[F File](fsys FS[F], name string, b []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	if rest := min(size, maxFile) - int64(len(b)); rest > 0 {
+	if rest := min(size, layout.MaxSettings) - int64(len(b)); rest > 0 {
 		b = append(b, bytes.Repeat([]byte{' '}, int(rest))...)
 	}
 	if _, err := f.WriteAt(b, 0); err != nil {
