@@ -11,9 +11,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -37,9 +37,9 @@ func batchWith(topic, name, value string) *remoting.Command {
 func TestLightQueuesOfRocketMQAreTakenOver(t *testing.T) {
 	for _, name := range []string{"lite", "lite-config2"} {
 		dir, served := golden.UnpackNewest(t, name), golden.LoadNewest(t, name).Served
-		source, err := forensics.Open(os.DirFS(dir))
+		source, err := read.Open(os.DirFS(dir))
 		require.NoError(t, err)
-		for f, err := range source.Check(t.Context(), check.Options{}) {
+		for f, err := range check.Run(t.Context(), source, check.Options{}) {
 			require.NoError(t, err)
 			require.Equal(t, finding.Info, f.Severity, f.String())
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -20,7 +20,7 @@ const alicePassword = "made-up-password"
 
 func TestUsersOfACL2SurviveWithAndWithoutAConversion(t *testing.T) {
 	original, converted := golden.UnpackNewest(t, "users-snapshot"), filepath.Join(golden.TempDir(t), "new")
-	source, err := forensics.Open(os.DirFS(original))
+	source, err := read.Open(os.DirFS(original))
 	require.NoError(t, err)
 	report, err := convert.Store(t.Context(), source, converted, nil)
 	require.NoError(t, err)

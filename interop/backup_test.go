@@ -15,7 +15,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/remoting"
@@ -98,7 +97,7 @@ func TestARealBrokerServesTheBackupOfAKilledAndDeletedOne(t *testing.T) {
 
 // sumsBefore returns the sums of the bodies before a physical offset.
 func sumsBefore(t *testing.T, dir string, end int64) map[queueName]map[int64]string {
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	sums := map[queueName]map[int64]string{}
 	for r, err := range d.Log(t.Context(), read.LogRange{To: end}, func(finding.Finding) {}) {

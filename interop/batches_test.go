@@ -13,9 +13,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/torn"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -100,10 +100,10 @@ func serveBatches(t *testing.T, l wireLine) {
 			require.ErrorIs(t, err, want, id)
 		}
 	})
-	d, err := forensics.Open(os.DirFS(s.Dir))
+	d, err := read.Open(os.DirFS(s.Dir))
 	require.NoError(t, err)
 	var found []finding.Finding
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		if f.Severity != finding.Info {
 			found = append(found, f)

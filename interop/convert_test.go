@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -39,7 +39,7 @@ func TestRealBrokersServeConvertedStores(t *testing.T) {
 
 func convertAndServe(t *testing.T, name string, l wireLine) {
 	mode, dir := golden.LoadMode(t, name), filepath.Join(t.TempDir(), "plain")
-	source, err := forensics.Open(os.DirFS(golden.UnpackMode(t, name)))
+	source, err := read.Open(os.DirFS(golden.UnpackMode(t, name)))
 	require.NoError(t, err)
 	report, err := convert.Store(t.Context(), source, dir, &convert.Options{
 		Dialect: l.version[:3], QueueSegmentSize: int64(mode.Config["mappedFileSizeConsumeQueue"].(float64)),

@@ -17,7 +17,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/remoting"
@@ -94,7 +93,7 @@ func eraseAndServe(t *testing.T, l wireLine, store string) {
 
 // sumsAfterErase returns the bodies that the user topics must have, and whether each topic and key must be found.
 func sumsAfterErase(t *testing.T, dir string) (map[queueName]map[int64]string, map[[2]string]bool) {
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	sums, keys := map[queueName]map[int64]string{}, map[[2]string]bool{}
 	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {

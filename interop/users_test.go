@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/namesrv"
@@ -65,7 +65,7 @@ func TestRulesOfACL2HaveTheSameEffect(t *testing.T) {
 		createTypedTopic(t, realAddr, "shop", "NORMAL")
 		require.Equal(t, remoting.Success, askAs(t, realAddr, "root", remoting.SendMessage, "shop").Code)
 	})
-	source, err := forensics.Open(os.DirFS(dir))
+	source, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	report, err := convert.Store(t.Context(), source, converted, nil)
 	require.NoError(t, err)

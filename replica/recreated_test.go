@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -35,9 +35,9 @@ func TestACopyOfARecreatedTopicHasOnlyItsNewQueuesAndPassesCheck(t *testing.T) {
 		c.Dir = golden.TempDir(t)
 		require.NoError(t, c.Run(t.Context()))
 		findings := func() (kinds []finding.Kind) {
-			d, err := forensics.Open(os.DirFS(c.Dir))
+			d, err := read.Open(os.DirFS(c.Dir))
 			require.NoError(t, err)
-			for f, err := range d.Check(t.Context(), check.Options{}) {
+			for f, err := range check.Run(t.Context(), d, check.Options{}) {
 				require.NoError(t, err)
 				if !strings.HasPrefix(f.File, "config") {
 					kinds = append(kinds, f.Kind)

@@ -12,31 +12,26 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/forensics"
-	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
-	"github.com/rocketstore/rocketstore/report/internal/browser"
+	"github.com/rocketstore/rocketstore/internal/tool/browser"
+	"github.com/rocketstore/rocketstore/internal/tool/overview"
 )
 
 // Server shows a store live: its report, and a message browser. It is an http.Handler, and answers only below [Server.Path].
 type Server struct {
 	token string
-	dir   *forensics.Dir
-	name  string
 	pages *browser.Server
-	data  *browser.Cache[Data]
 }
 
 // NewServer returns a server for a store. The page shows name as the store's name.
-func NewServer(d *forensics.Dir, name string) (*Server, error) {
-	pages, err := browser.New(d, name, pageText)
+func NewServer(d *inspect.Dir, name string) (*Server, error) {
+	pages, err := overview.NewBrowser((*forensics.Handle)(d).Dir(), name)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{token: rand.Text(), dir: d, name: name, pages: pages, data: browser.NewCache[Data]()}
-	pages.Handle("/{$}", s.report)
-	pages.Handle("/transactions", s.transactions)
-	return s, nil
+	return &Server{token: rand.Text(), pages: pages}, nil
 }
 
 // Path returns the path of the first page, "/TOKEN/". Each server has its own random token, and whoever knows it can read the store.
@@ -104,33 +99,4 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		http.StripPrefix("/"+s.token, s.pages).ServeHTTP(w, r)
 	}
-}
-
-// report shows the page of the store.
-func (s *Server) report(r *http.Request) (*browser.View, error) {
-	return &browser.View{Title: "Overview", Doing: "Checking the store", Rest: func(ctx context.Context, out *browser.Stream) error {
-		data, err := s.data.Get(ctx, r.URL.Query().Get("again") != "", func() (*Data, error) { return Collect(ctx, s.dir, s.name) })
-		if err == nil {
-			content := newSummary(data, true)
-			content.moveHours(out.Zone)
-			content.Commands = map[string]browser.Command{
-				"sound": s.pages.Command("check"), "behind": s.pages.Command("top", "--by", "lag"), "stuck": s.pages.Command("pending"),
-			}
-			out.Write("report", content)
-		}
-		return err
-	}}, nil
-}
-
-// transactions lists the open transactions.
-func (s *Server) transactions(*http.Request) (*browser.View, error) {
-	return &browser.View{Title: "Open transactions", Doing: "Reading transactions", Rest: func(ctx context.Context, out *browser.Stream) error {
-		out.Show(s.pages.Command("tx", "--open"))
-		data := &Data{Stat: &stat.Result{}}
-		data.collectTransactions(ctx, s.dir)
-		if ctx.Err() == nil {
-			out.Write("transactions", newSummary(data, true))
-		}
-		return ctx.Err()
-	}}, nil
 }

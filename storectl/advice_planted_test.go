@@ -17,7 +17,6 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -42,9 +41,9 @@ func awkward(t *testing.T, store string) string {
 	return dir
 }
 
-func inspected(t *testing.T, dir string) *forensics.Dir {
+func inspected(t *testing.T, dir string) *read.Dir {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	return d
 }
@@ -52,7 +51,7 @@ func inspected(t *testing.T, dir string) *forensics.Dir {
 // faultsOf returns the errors and warnings that the library finds.
 func faultsOf(t *testing.T, dir string) (faults []finding.Finding) {
 	t.Helper()
-	for f, err := range inspected(t, dir).Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), inspected(t, dir), check.Options{}) {
 		require.NoError(t, err)
 		if f.Severity != finding.Info {
 			faults = append(faults, f)
@@ -66,7 +65,7 @@ func agreedAdvice(t *testing.T, dir string, faults []finding.Finding) (todo []st
 	t.Helper()
 	var own []string
 	for _, f := range faults {
-		_, text := f.Advice()
+		_, text := f.Advice(remedy.Store{})
 		own = append(own, remedy.Store{Dir: dir}.Fill(text))
 	}
 	for _, p := range problemsOfCheck(t, dir) {
@@ -110,7 +109,7 @@ func heal(t *testing.T, dir, replica string) string {
 				}
 			}
 			for _, f := range faults {
-				if _, own := f.Advice(); (remedy.Store{Dir: dir}).Fill(own) == todo {
+				if _, own := f.Advice(remedy.Store{}); (remedy.Store{Dir: dir}).Fill(own) == todo {
 					doByHand(planted.New(t, dir), planted.New(t, replica), f.File, todo)
 				}
 			}

@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/torn"
@@ -55,7 +55,7 @@ func requireNoFinding(t *testing.T, dir string) {
 
 // editRecord changes a record in place, with a valid CRC.
 func editRecord(t *testing.T, s *torn.Store, at int64, edit func(*commitlog.Record)) {
-	d, err := forensics.Open(os.DirFS(s.Dir))
+	d, err := read.Open(os.DirFS(s.Dir))
 	require.NoError(t, err)
 	r, _, err := d.RecordAt(at, func(finding.Finding) {})
 	require.NoError(t, err)

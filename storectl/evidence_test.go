@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -52,7 +53,7 @@ func openAfterOpening(t *testing.T, dir string, o *rocketstore.Options) (line st
 // requireEvidence checks that the tools and the store find a line and its open transactions.
 func requireEvidence(t *testing.T, dir, line string, open []int64) {
 	t.Helper()
-	id, err := inspected(t, dir).Identify(t.Context())
+	id, err := identify.Run(t.Context(), inspected(t, dir))
 	require.NoError(t, err)
 	require.Equal(t, line, id.Dialect, id.Why)
 	listed, _, _ := rows[look.TxRow](t, "tx", dir, "--open")
@@ -108,7 +109,7 @@ func TestTheLogAloneShowsTheLine(t *testing.T) {
 	for _, version := range []string{"3.1.4", "4.9.7", "5.3.3"} {
 		dir := withDeletions(t, version+"-clean") // it has no transaction
 		keepOnly(t, dir)
-		id, err := inspected(t, dir).Identify(t.Context())
+		id, err := identify.Run(t.Context(), inspected(t, dir))
 		require.NoError(t, err)
 		require.Equal(t, version[:3], id.Dialect, id.Why)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -39,7 +38,7 @@ func TestExportAndImportKeepAllButThePlaces(t *testing.T) {
 
 // logOf returns all records of a store, without the fields that depend on physical offsets.
 func logOf(t *testing.T, dir string) (all []commitlog.Record) {
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	for r, err := range d.Log(t.Context(), read.LogRange{}, func(f finding.Finding) { t.Fatal(f) }) {
 		require.NoError(t, err)

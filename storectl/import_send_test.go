@@ -14,7 +14,6 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -44,7 +43,7 @@ func exportOf(t *testing.T, dir string, more ...string) string {
 // recordsOf reads the queued records of the given topics, or of all topics, from the log.
 func recordsOf(t *testing.T, dir string, topics ...string) (all []commitlog.Record) {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
@@ -109,9 +108,9 @@ func compareSent(t *testing.T, from, to []commitlog.Record) int64 {
 		for i, w := range records {
 			g := got[queue][i]
 			n++
-			plain, err := forensics.PlainBody(&w)
+			plain, err := read.PlainBody(&w)
 			require.NoError(t, err)
-			there, err := forensics.PlainBody(&g)
+			there, err := read.PlainBody(&g)
 			require.NoError(t, err)
 			require.Equal(t, plain, there)
 			require.Equal(t, w.Flag, g.Flag)

@@ -15,8 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -182,7 +184,7 @@ func TestToolsSeeTheRemovalsOfARunningStore(t *testing.T) {
 		require.NoError(t, s.DeleteTopic(t.Context(), "Cut"))
 		exits(t, 1, "get", r.dir, "--topic", "Cut", "--key", "k")
 		requireNoWarning(t, r.dir)
-		waiting, err := inspected(t, r.dir).RebuildTimers(t.Context(), memfs.New(), func(finding.Finding) {})
+		waiting, err := timers.Rebuild(t.Context(), inspected(t, r.dir), memfs.New(), func(finding.Finding) {})
 		require.NoError(t, err)
 		require.Zero(t, waiting)
 	})
@@ -299,7 +301,7 @@ func TestCheckOfTheCatalog(t *testing.T) {
 	log, err := os.ReadFile(name)
 	require.NoError(t, err)
 	invalid.Body[0] = 9
-	copy(log[first:], forensics.WithPlainBody(&invalid.Record, invalid.Body))
+	copy(log[first:], read.WithPlainBody(&invalid.Record, invalid.Body))
 	require.NoError(t, os.WriteFile(name, log, 0o600))
 	require.Contains(t, exits(t, 1, "check", r.dir), finding.BadCatalogRecord)
 	exits(t, 1, "export", r.dir)
@@ -368,7 +370,9 @@ func TestExportBringsBackATimerThatANoteHasEndedAfterTheDeletion(t *testing.T) {
 func TestServeMarksRemovedMessages(t *testing.T) {
 	t.Parallel()
 	r := newRemovedStore(t, "4.9")
-	server, err := report.NewServer(inspected(t, r.dir), r.dir)
+	opened, err := inspect.OpenDir(r.dir, nil)
+	require.NoError(t, err)
+	server, err := report.NewServer(opened, r.dir)
 	require.NoError(t, err)
 	for page, want := range map[string]int{"/records?topic=Cut": 3, "/queue?topic=Cut&id=0": 3, "/record?offset=0": 1} {
 		w := httptest.NewRecorder()

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
@@ -30,7 +32,9 @@ type visitor struct {
 
 func visitStore(t *testing.T, dir string) visitor {
 	t.Helper()
-	s, err := report.NewServer(reporttest.Open(t, dir), dir)
+	d, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	s, err := report.NewServer(d, dir)
 	require.NoError(t, err)
 	return visitor{t, s}
 }

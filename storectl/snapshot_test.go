@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -115,9 +115,9 @@ func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
 			}
 			require.Equal(t, original, contents(t, dir))
 			require.Equal(t, untouched, contents(t, made[1]))
-			d, err := forensics.Open(os.DirFS(dir))
+			d, err := read.Open(os.DirFS(dir))
 			require.NoError(t, err)
-			for f, err := range d.Check(t.Context(), check.Options{}) {
+			for f, err := range check.Run(t.Context(), d, check.Options{}) {
 				require.NoError(t, err)
 				t.Fatal(f)
 			}

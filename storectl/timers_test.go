@@ -18,8 +18,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -82,9 +83,9 @@ func deliverUntil(t *testing.T, dir string, now int64, left int) (bodies []strin
 
 func waitingTimers(t *testing.T, dir string) int {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	w, err := d.Waiting(t.Context())
+	w, err := timers.ReadWaiting(t.Context(), d)
 	require.NoError(t, err)
 	return w.Timers
 }
@@ -385,7 +386,7 @@ func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
 func TestCheckFindsAnInvalidDoneList(t *testing.T) {
 	t.Parallel()
 	dir, _ := storeWithTimers(t, "4.9")
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	u, _, err := d.UnitAt(names.TimerDoneTopic, 0, 0)
 	require.NoError(t, err)
@@ -393,7 +394,7 @@ func TestCheckFindsAnInvalidDoneList(t *testing.T) {
 	require.NoError(t, err)
 	log, err := os.OpenFile(filepath.Join(dir, r.File), os.O_WRONLY, 0)
 	require.NoError(t, err)
-	_, err = log.WriteAt(forensics.WithPlainBody(&r.Record, make([]byte, len(r.Body))), r.PhysicalOffset)
+	_, err = log.WriteAt(read.WithPlainBody(&r.Record, make([]byte, len(r.Body))), r.PhysicalOffset)
 	require.NoError(t, errors.Join(err, log.Close()))
 	_, out, _ := call(t, "check", dir)
 	require.Contains(t, out, string(finding.BadTimerNote))

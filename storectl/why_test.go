@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -58,7 +58,7 @@ func TestAHitInTheIndexDoesNotHideAMessageInsideABatch(t *testing.T) {
 	b = bytes.Replace(b, []byte(inner), []byte(single), 1)
 	r, err := commitlog.Decode(b)
 	require.NoError(t, err)
-	copy(b, forensics.WithPlainBody(&r, r.Body))
+	copy(b, read.WithPlainBody(&r, r.Body))
 	require.NoError(t, os.WriteFile(log, b, 0o600))
 	found, _, _ := rows[records.Row](t, "get", dir, "--id", single)
 	require.Len(t, found, 2)

@@ -9,9 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -26,12 +27,12 @@ func (r *rig) onDisk() { r.dir, r.options.FS = golden.TempDir(r), nil }
 func (r *rig) requireListed(want int) {
 	r.Helper()
 	fault := func(f finding.Finding) { require.NotEqual(r, finding.Error, f.Severity, f.Text) }
-	dir, err := forensics.Open(os.DirFS(r.dir))
+	dir, err := read.Open(os.DirFS(r.dir))
 	r.ok(err)
-	waiting, err := dir.Waiting(r.ctx)
+	waiting, err := timers.ReadWaiting(r.ctx, dir)
 	r.ok(err)
 	require.Len(r, waiting.Popped, want, "convert")
-	stat, err := dir.Stat(r.ctx, stat.Options{}, fault)
+	stat, err := stat.Run(r.ctx, dir, stat.Options{}, fault)
 	r.ok(err)
 	require.EqualValues(r, want, stat.Jobs, "stat")
 	_, err = os.Stat(filepath.Join(r.dir, "consumequeue"))
@@ -43,7 +44,7 @@ func (r *rig) requireListed(want int) {
 		if !queued {
 			continue // why would stop at the missing unit
 		}
-		why, err := dir.Why(r.ctx, at, fault)
+		why, err := why.Run(r.ctx, dir, at, fault)
 		r.ok(err)
 		require.Contains(r, why.Steps[why.Break].Text, "not acknowledged")
 	}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -24,7 +24,7 @@ import (
 
 // move replaces the stopped store with the import of its export, unless the export lacks something.
 func (r *rig) move() (lacks error) {
-	d, err := forensics.Open(readfs.Of(r.disk))
+	d, err := read.Open(readfs.Of(r.disk))
 	r.ok(err)
 	var lines bytes.Buffer
 	out := json.NewEncoder(&lines)

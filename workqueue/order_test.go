@@ -10,8 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
@@ -390,13 +391,13 @@ func TestTheToolsCountAWaitingMessageAsUnreadAndNameItsKey(t *testing.T) {
 		r.ok(r.expect("a1", 1).Retry(r.ctx, time.Hour))
 		require.Empty(r, r.drain())
 		r.ok(r.store.Close(r.ctx))
-		d, err := forensics.Open(readfs.Of(r.disk))
+		d, err := read.Open(readfs.Of(r.disk))
 		r.ok(err)
-		waiting, err := d.Waiting(r.ctx)
+		waiting, err := timers.ReadWaiting(r.ctx, d)
 		r.ok(err)
 		require.Len(r, waiting.Popped, 1)
 		require.Equal(r, 1, waiting.BehindKeys)
-		why, err := d.Why(r.ctx, why.Request{Topic: topic, QueueOffset: 1, Group: group, Now: r.now()}, func(finding.Finding) {})
+		why, err := why.Run(r.ctx, d, why.Request{Topic: topic, QueueOffset: 1, Group: group, Now: r.now()}, func(finding.Finding) {})
 		r.ok(err)
 		require.Contains(r, why.Steps[len(why.Steps)-1].Text, `it is unread, and waits for an older job of its key "a"`)
 	})

@@ -15,9 +15,10 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -87,12 +88,12 @@ func TestTakesOverThePendingJobsOfARealBroker(t *testing.T) {
 
 func (r *rig) requireHealthyWithPopped(n int) {
 	r.ok(r.store.Close(r.ctx))
-	dir, err := forensics.Open(os.DirFS(r.dir))
+	dir, err := read.Open(os.DirFS(r.dir))
 	r.ok(err)
-	waiting, err := dir.Waiting(r.ctx)
+	waiting, err := timers.ReadWaiting(r.ctx, dir)
 	r.ok(err)
 	require.Len(r, waiting.Popped, n)
-	for f, err := range dir.Check(r.ctx, check.Options{}) {
+	for f, err := range check.Run(r.ctx, dir, check.Options{}) {
 		r.ok(err)
 		require.Equal(r, finding.Info, f.Severity, f.Text)
 	}

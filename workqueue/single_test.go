@@ -15,8 +15,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -112,7 +112,7 @@ func TestListShowsEachJobInItsState(t *testing.T) {
 // pending reads the files as the tool does. The store rests meanwhile: on a disk in memory, a read beside a write is a data race.
 func (r *rig) pending() (all []string) {
 	synctest.Wait()
-	dir, err := forensics.Open(readfs.Of(r.disk))
+	dir, err := read.Open(readfs.Of(r.disk))
 	r.ok(err)
 	for it, err := range pending.List(r.ctx, dir, pending.Query{}, func(finding.Finding) {}) {
 		r.ok(err)

@@ -12,9 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
-	"github.com/rocketstore/rocketstore/internal/forensics/check"
-	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -41,11 +39,11 @@ func program(t *testing.T, args ...string) *exec.Cmd {
 // requireHealthy is storectl check.
 func requireHealthy(t *testing.T, dir string) {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := inspect.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
 		require.NoError(t, err)
-		require.Equal(t, finding.Info, f.Severity, "%+v", f)
+		require.Equal(t, inspect.Info, f.Severity, "%+v", f)
 	}
 }
 

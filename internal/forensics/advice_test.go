@@ -34,7 +34,7 @@ func TestTheAdviceForAWrongPlaceInTheMiddleIsThatOfDamage(t *testing.T) {
 	for _, f := range check(t, open(t, h.Dir), checker.Options{Stats: &stats}) {
 		if f.Kind == finding.BadPlace {
 			n++
-			means, todo := f.Advice()
+			means, todo := f.Advice(remedy.Store{})
 			require.NotContains(t, means, "left over")
 			require.Contains(t, todo, "recover DIR --on-damage skip")
 			require.Contains(t, todo, "repair DIR skip")
@@ -58,7 +58,7 @@ func TestTheAdviceForACheckpointIsToMakeItAgain(t *testing.T) {
 			for _, f := range check(t, open(t, h.Dir), checker.Options{}) {
 				if f.File == "checkpoint" {
 					n++
-					_, todo := f.Advice()
+					_, todo := f.Advice(remedy.Store{})
 					require.Contains(t, todo, "rebuild DIR --to NEW checkpoint")
 					require.NotContains(t, todo, "replica")
 				}
@@ -84,12 +84,12 @@ func TestUnreadableRocksDBQueuesAreAnErrorWithAdvice(t *testing.T) {
 	h := planted.New(t, golden.UnpackMode(t, "rocksdb-5.3.3"))
 	h.Remove("consumequeue/MANIFEST-000005")
 	var todo string
-	for f, err := range open(t, h.Dir).Check(t.Context(), checker.Options{}) {
+	for f, err := range checker.Run(t.Context(), open(t, h.Dir), checker.Options{}) {
 		if err != nil {
 			require.ErrorContains(t, err, "MANIFEST-000005")
 		}
 		if f.Kind == finding.NotRead && f.Severity == finding.Error {
-			_, todo = f.Advice()
+			_, todo = f.Advice(remedy.Store{})
 		}
 	}
 	require.Contains(t, todo, "restore the folder")

@@ -14,7 +14,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/bundlefs"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -53,7 +52,7 @@ func TestStoresInArchivesAreReadAsDirectories(t *testing.T) {
 	require.Empty(t, c.all)
 	for _, root := range []string{dir, filepath.Dir(dir)} {
 		for kind, b := range archives(t, os.DirFS(root)) {
-			fsys, err := forensics.OpenArchive(bytes.NewReader(b), int64(len(b)))
+			fsys, err := read.OpenArchive(bytes.NewReader(b), int64(len(b)))
 			require.NoError(t, err, kind)
 			if root == dir && kind == "tar" {
 				names, err := fs.Glob(os.DirFS(dir), "*/*")
@@ -73,7 +72,7 @@ func FuzzOpenArchive(f *testing.F) {
 		f.Add(b[:min(len(b), 4096)])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		fsys, err := forensics.OpenArchive(bytes.NewReader(b), int64(len(b)))
+		fsys, err := read.OpenArchive(bytes.NewReader(b), int64(len(b)))
 		if err != nil {
 			return
 		}
@@ -97,12 +96,12 @@ func ExampleOpenArchive() {
 	if err := w.Close(); err != nil {
 		fmt.Println(err)
 	}
-	fsys, err := forensics.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
+	fsys, err := read.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	d, err := forensics.Open(fsys)
+	d, err := read.Open(fsys)
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -115,7 +114,7 @@ func ExampleOpenArchive() {
 func TestACompressedTarIsRefusedWithItsFormat(t *testing.T) {
 	for name, magic := range map[string]string{"gzip": "\x1f\x8b\x08\x00", "bzip2": "BZh9", "xz": "\xfd7zXZ\x00", "zstd": "\x28\xb5\x2f\xfd", "lz4": "\x04\x22\x4d\x18"} {
 		b := []byte(magic + strings.Repeat("x", 1000))
-		_, err := forensics.OpenArchive(bytes.NewReader(b), int64(len(b)))
+		_, err := read.OpenArchive(bytes.NewReader(b), int64(len(b)))
 		require.ErrorIs(t, err, bundlefs.ErrNoBundle)
 		require.ErrorContains(t, err, name)
 		require.ErrorContains(t, err, "decompress it first")

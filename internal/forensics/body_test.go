@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/compress"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -55,11 +54,11 @@ func TestBodiesOfAllCompressorsAreUnpacked(t *testing.T) {
 	body := bytes.Repeat([]byte("some words "), 1000)
 	for _, kind := range []string{"zlib", "zlib, named", "gzip", "lz4", "zstd"} {
 		r := packed(t, kind, body)
-		got, err := forensics.PlainBody(r)
+		got, err := read.PlainBody(r)
 		require.NoError(t, err, kind)
 		require.Equal(t, body, got, kind)
 
-		plain, err := commitlog.Decode(forensics.WithPlainBody(r, got))
+		plain, err := commitlog.Decode(read.WithPlainBody(r, got))
 		require.NoError(t, err, kind)
 		require.NoError(t, plain.CheckBody())
 		require.Zero(t, plain.SysFlag, kind)
@@ -67,16 +66,16 @@ func TestBodiesOfAllCompressorsAreUnpacked(t *testing.T) {
 	}
 	r := packed(t, "zlib", body)
 	r.SysFlag |= 0x400
-	_, err := forensics.PlainBody(r)
+	_, err := read.PlainBody(r)
 	require.ErrorIs(t, err, read.ErrBody)
 }
 
 func TestABodyThatUnpacksToTooMuchIsRefused(t *testing.T) {
 	longtest.Only(t)
 	for _, kind := range []string{"zlib", "lz4", "zstd"} {
-		_, err := forensics.PlainBody(packed(t, kind, make([]byte, compress.MaxPlain+1)))
+		_, err := read.PlainBody(packed(t, kind, make([]byte, compress.MaxPlain+1)))
 		require.ErrorIs(t, err, read.ErrBody, kind)
-		got, err := forensics.PlainBody(packed(t, kind, make([]byte, compress.MaxPlain)))
+		got, err := read.PlainBody(packed(t, kind, make([]byte, compress.MaxPlain)))
 		require.NoError(t, err, kind)
 		require.Len(t, got, compress.MaxPlain)
 	}
@@ -87,7 +86,7 @@ func FuzzPlainBody(f *testing.F) {
 		f.Add(packed(f, kind, []byte("a body")).Body, int32(i+1)<<8)
 	}
 	f.Fuzz(func(t *testing.T, body []byte, flags int32) {
-		got, err := forensics.PlainBody(&commitlog.Record{Body: body, SysFlag: message.SysFlag(flags) | message.FlagCompressed})
+		got, err := read.PlainBody(&commitlog.Record{Body: body, SysFlag: message.SysFlag(flags) | message.FlagCompressed})
 		if err == nil {
 			require.LessOrEqual(t, len(got), compress.MaxPlain)
 		}
@@ -96,9 +95,9 @@ func FuzzPlainBody(f *testing.F) {
 
 func ExamplePlainBody() {
 	r := commitlog.Record{Body: []byte("as it is")}
-	body, err := forensics.PlainBody(&r)
+	body, err := read.PlainBody(&r)
 	fmt.Println(string(body), err)
-	fmt.Println(string(forensics.RedactedBody(body)))
+	fmt.Println(string(read.RedactedBody(body)))
 	// Output:
 	// as it is <nil>
 	// redacted: 8 bytes, xxh64 09f1beee1d2f9d30
@@ -106,7 +105,7 @@ func ExamplePlainBody() {
 
 func ExampleWithPlainBody() {
 	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("T"), Body: []byte("secret")}
-	b := forensics.WithPlainBody(&r, forensics.RedactedBody(r.Body))
+	b := read.WithPlainBody(&r, read.RedactedBody(r.Body))
 	redacted, err := commitlog.Decode(b)
 	fmt.Println(len(redacted.Body), err)
 	// Output: 41 <nil>

@@ -14,7 +14,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/carve"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -26,7 +25,7 @@ import (
 // carved returns the offsets of the records found in an image.
 func carved(t testing.TB, image []byte, o carve.Options) (at []int64) {
 	t.Helper()
-	for r, err := range forensics.Carve(t.Context(), "image", bytes.NewReader(image), int64(len(image)), o) {
+	for r, err := range carve.Records(t.Context(), "image", bytes.NewReader(image), int64(len(image)), o) {
 		require.NoError(t, err)
 		require.Equal(t, image[r.Offset:r.Offset+int64(r.Size)], r.AppendTo(nil))
 		at = append(at, r.Offset)
@@ -38,7 +37,7 @@ func carved(t testing.TB, image []byte, o carve.Options) (at []int64) {
 func TestCarveFindsEveryRecordOfAnImage(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-4.9.7/ipv6", "rocketmq-5.3.3/crc", "rocketmq-5.3.3/clean"} {
 		dir := golden.Unpack(t, name)
-		d, err := forensics.Open(os.DirFS(dir))
+		d, err := read.Open(os.DirFS(dir))
 		require.NoError(t, err)
 		rng := rand.New(rand.NewPCG(1, 2))
 		junk := func() []byte {
@@ -104,7 +103,7 @@ func TestCarveLimitsWastedReads(t *testing.T) {
 	}
 	copy(image[size-8:], empty[len(empty)-9:])
 	c := &counting{ReaderAt: bytes.NewReader(image)}
-	for _, err := range forensics.Carve(t.Context(), "image", c, size, carve.Options{}) {
+	for _, err := range carve.Records(t.Context(), "image", c, size, carve.Options{}) {
 		require.NoError(t, err)
 	}
 	require.Less(t, c.n, int64(4*size+4*(16<<20)+100*size))
@@ -124,7 +123,7 @@ func FuzzCarve(f *testing.F) {
 
 func ExampleCarve() {
 	image := append([]byte("what a disk holds"), records(4096, 1)...)
-	for r, err := range forensics.Carve(context.Background(), "disk.img", bytes.NewReader(image), int64(len(image)), carve.Options{}) {
+	for r, err := range carve.Records(context.Background(), "disk.img", bytes.NewReader(image), int64(len(image)), carve.Options{}) {
 		fmt.Println(r.Offset, r.PhysicalOffset, string(r.Body), err)
 	}
 	// Output: 17 4096 body <nil>

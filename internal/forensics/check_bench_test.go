@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -41,11 +41,11 @@ func BenchmarkCheck(b *testing.B) {
 		b.Run(fmt.Sprintf("body=%d", body), func(b *testing.B) {
 			dir := b.TempDir()
 			fillStore(b, dir, *benchBytes, body)
-			d, err := forensics.Open(os.DirFS(dir))
+			d, err := read.Open(os.DirFS(dir))
 			require.NoError(b, err)
 			var stats checker.Stats
 			for b.Loop() {
-				for f, err := range d.Check(b.Context(), checker.Options{Stats: &stats}) {
+				for f, err := range checker.Run(b.Context(), d, checker.Options{Stats: &stats}) {
 					require.NoError(b, err)
 					require.Equal(b, finding.Info, f.Severity, f)
 				}

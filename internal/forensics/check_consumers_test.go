@@ -115,10 +115,10 @@ func TestCheckWhyAndLagAgreeOnGroupOffsets(t *testing.T) {
 			s.put(name, fmt.Appendf(nil, `{"offsetTable":{"TopicA@g":{0:%d}}}`, tt.offset))
 			d := mustOpen(s)
 			require.Equal(t, tt.warnings, kinds(check(t, d, checker.Options{}))[finding.OffsetBeyond], tt)
-			figures, err := d.Stat(t.Context(), stat.Options{}, func(finding.Finding) {})
+			figures, err := stat.Run(t.Context(), d, stat.Options{}, func(finding.Finding) {})
 			require.NoError(t, err)
 			require.Equal(t, []stat.GroupLag{{Group: "g", Topic: "TopicA", Offset: tt.offset, End: 3, Lag: tt.lag}}, figures.Lags)
-			w, err := d.Why(t.Context(), reasons.Request{Topic: "TopicA", QueueOffset: 1}, func(finding.Finding) {})
+			w, err := reasons.Run(t.Context(), d, reasons.Request{Topic: "TopicA", QueueOffset: 1}, func(finding.Finding) {})
 			require.NoError(t, err)
 			last := w.Steps[len(w.Steps)-1]
 			require.Equal(t, []any{tt.state, name}, []any{last.State, last.File}, last.Text)

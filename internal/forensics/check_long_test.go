@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
@@ -44,10 +44,10 @@ func TestMemoryOfACheckIsBounded(t *testing.T) {
 	fillStore(t, dir, bytes, 200)
 	_ = os.WriteFile("/proc/self/clear_refs", []byte("5"), 0) // resets the peak, where there is one
 	before, start := peak(t), time.Now()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	var stats checker.Stats
-	for f, err := range d.Check(t.Context(), checker.Options{Stats: &stats}) {
+	for f, err := range checker.Run(t.Context(), d, checker.Options{Stats: &stats}) {
 		require.NoError(t, err)
 		require.Equal(t, finding.Info, f.Severity, f)
 	}

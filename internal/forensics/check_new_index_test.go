@@ -22,7 +22,7 @@ func TestANewIndexFileWithoutAHeaderIsHealthy(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Close(t.Context()))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "index", "29990101000000000"), make([]byte, shape.Size()), 0o600))
-	for f, err := range openFS(t, os.DirFS(dir)).Check(t.Context(), checker.Options{}) {
+	for f, err := range checker.Run(t.Context(), openFS(t, os.DirFS(dir)), checker.Options{}) {
 		t.Error(f, err)
 	}
 }

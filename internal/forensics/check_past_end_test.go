@@ -129,12 +129,12 @@ func TestCheckLagPlanAndOpeningAgreeOnAGroupPastTheEnd(t *testing.T) {
 			require.Equal(t, finding.Warning, found[0].Severity)
 			require.Regexp(t, fmt.Sprintf("the queue ends at %d; .*%s$", tt.end, outcome), found[0].Text)
 
-			figures, err := d.Stat(t.Context(), stat.Options{}, func(finding.Finding) {})
+			figures, err := stat.Run(t.Context(), d, stat.Options{}, func(finding.Finding) {})
 			require.NoError(t, err)
 			require.Equal(t, []stat.GroupLag{{Group: "g", Topic: "Orders", Offset: tt.offset, End: tt.next}}, figures.Lags)
 
 			if tt.traced {
-				why, err := d.Why(t.Context(), reasons.Request{Topic: "Orders"}, func(finding.Finding) {})
+				why, err := reasons.Run(t.Context(), d, reasons.Request{Topic: "Orders"}, func(finding.Finding) {})
 				require.NoError(t, err)
 				require.Regexp(t, outcome+"$", why.Steps[why.Break].Text)
 			}

@@ -23,7 +23,7 @@ func savedStates(t *testing.T, dir string) (saved []string, found [][]string) {
 		saved = append(saved, string(b))
 		found = append(found, append([]string{}, sofar...))
 	}}
-	for f, err := range open(t, dir).Check(t.Context(), o) {
+	for f, err := range checker.Run(t.Context(), open(t, dir), o) {
 		require.NoError(t, err)
 		sofar = append(sofar, f.String())
 	}
@@ -71,7 +71,7 @@ func TestAnInterruptedCheckSavesItsProgress(t *testing.T) {
 	var last *checker.State
 	o := checker.Options{Save: func(s *checker.State) { last = s; stop() }}
 	var ended error
-	for _, err := range open(t, dir).Check(ctx, o) {
+	for _, err := range checker.Run(ctx, open(t, dir), o) {
 		ended = err
 	}
 	require.ErrorIs(t, ended, context.Canceled)

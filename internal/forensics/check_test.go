@@ -10,18 +10,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
 // check returns all findings of a directory.
-func check(t testing.TB, d *forensics.Dir, o checker.Options) []finding.Finding {
+func check(t testing.TB, d *read.Dir, o checker.Options) []finding.Finding {
 	t.Helper()
 	var all []finding.Finding
-	for f, err := range d.Check(t.Context(), o) {
+	for f, err := range checker.Run(t.Context(), d, o) {
 		require.NoError(t, err)
 		all = append(all, f)
 	}
@@ -100,7 +101,7 @@ func TestCheckFindsNothingWrongInGoldenStoresThatAreWhole(t *testing.T) {
 			require.Equal(t, int64(len(listed(e))), stats.Records)
 			require.Equal(t, e.Abort(), !stats.Clean)
 			for _, f := range all {
-				means, todo := f.Kind.Advice()
+				means, todo := f.Advice(remedy.Store{})
 				require.NotEmpty(t, means, f.Kind)
 				require.NotEmpty(t, todo, f.Kind)
 			}

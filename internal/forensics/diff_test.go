@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/diff"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -22,12 +22,12 @@ import (
 // compared compares two directories.
 func compared(t *testing.T, a, b string) (*diff.Result, *collector) {
 	t.Helper()
-	first, err := forensics.Open(os.DirFS(a))
+	first, err := read.Open(os.DirFS(a))
 	require.NoError(t, err)
-	second, err := forensics.Open(os.DirFS(b))
+	second, err := read.Open(os.DirFS(b))
 	require.NoError(t, err)
 	c := &collector{}
-	r, err := forensics.Diff(t.Context(), first, second, diff.Options{}, c.add)
+	r, err := diff.Run(t.Context(), first, second, diff.Options{}, c.add)
 	require.NoError(t, err)
 	return r, c
 }
@@ -36,11 +36,11 @@ func TestDiffFindsNothingBetweenAStoreAndItsRebuild(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/mid-transaction", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/crc"} {
 		dir, to := golden.Unpack(t, name), golden.TempDir(t)
 		before := golden.Snapshot(t, dir)
-		d, err := forensics.Open(os.DirFS(dir))
+		d, err := read.Open(os.DirFS(dir))
 		require.NoError(t, err)
 		fsys := ostest.OpenDir(t, to, nil)
 		derived := rebuild.Derived{Queues: true, Index: true, States: d.HasStateTable(), Redo: d.HasStateTable()}
-		_, err = d.Rebuild(t.Context(), fsys, rebuild.Options{Derived: derived}, func(finding.Finding) {})
+		_, err = rebuild.Run(t.Context(), d, fsys, rebuild.Options{Derived: derived}, func(finding.Finding) {})
 		require.NoError(t, err)
 		for _, other := range []string{to, dir} {
 			r, c := compared(t, dir, other)
@@ -117,7 +117,7 @@ func TestDiffComparesConfigAndCheckpoint(t *testing.T) {
 }
 
 func ExampleDiff() {
-	r, err := forensics.Diff(context.Background(), mustOpen(exampleStore()), mustOpen(exampleStore()), diff.Options{}, func(finding.Finding) {})
+	r, err := diff.Run(context.Background(), mustOpen(exampleStore()), mustOpen(exampleStore()), diff.Options{}, func(finding.Finding) {})
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
 	finder "github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
+	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 )
 
@@ -25,21 +27,21 @@ func exampleStore() tree {
 }
 
 // mustOpen opens a store that is known to be one.
-func mustOpen(s tree) *forensics.Dir {
-	d, err := forensics.Open(s)
+func mustOpen(s tree) *read.Dir {
+	d, err := read.Open(s)
 	if err != nil {
 		panic(err)
 	}
 	return d
 }
 
-func ExampleOpen() {
-	d, err := forensics.Open(exampleStore())
+func Example_open() {
+	d, err := read.Open(exampleStore())
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	id, err := d.Identify(context.Background())
+	id, err := identify.Run(context.Background(), d)
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -48,7 +50,7 @@ func ExampleOpen() {
 	// Output: 4.x true 3 1
 }
 
-func ExampleDir_Log() {
+func Example_log() {
 	d := mustOpen(exampleStore())
 	report := func(f finding.Finding) { fmt.Println("finding:", f) }
 	for r, err := range d.Log(context.Background(), read.LogRange{}, report) {
@@ -65,28 +67,28 @@ func ExampleDir_Log() {
 	// commitlog/00000000000000004096 4096 hello
 }
 
-func ExampleDir_RecordAt() {
+func Example_recordAt() {
 	r, ok, err := mustOpen(exampleStore()).RecordAt(4096, func(finding.Finding) {})
 	fmt.Println(string(r.Body), ok, err)
 	// Output: hello true <nil>
 }
 
-func ExampleDir_ByKey() {
-	for r, err := range mustOpen(exampleStore()).ByKey(context.Background(), "TopicA", "order-1", func(finding.Finding) {}) {
+func Example_byKey() {
+	for r, err := range finder.ByKey(context.Background(), mustOpen(exampleStore()), "TopicA", "order-1", func(finding.Finding) {}) {
 		fmt.Println(r.PhysicalOffset, err)
 	}
 	// Output: 4096 <nil>
 }
 
-func ExampleDir_ByID() {
+func Example_byID() {
 	d := mustOpen(exampleStore())
-	for r, err := range d.ByID(context.Background(), "0A00000100002A9F0000000000001000", "", func(finding.Finding) {}) {
+	for r, err := range finder.ByID(context.Background(), d, "0A00000100002A9F0000000000001000", "", func(finding.Finding) {}) {
 		fmt.Println(string(r.Body), err)
 	}
 	// Output: hello <nil>
 }
 
-func ExampleDir_Queues() {
+func Example_queues() {
 	for u, err := range mustOpen(exampleStore()).Queues(context.Background(), read.QueueFilter{}, func(finding.Finding) {}) {
 		fmt.Println(u.Topic, u.QueueID, u.Index, u.PhysicalOffset, u.Size, err)
 	}
@@ -95,8 +97,8 @@ func ExampleDir_Queues() {
 	// TopicA 0 1 101 101 <nil>
 }
 
-func ExampleDir_IndexFiles() {
-	for x, err := range mustOpen(exampleStore()).IndexFiles(context.Background(), func(finding.Finding) {}) {
+func Example_indexFiles() {
+	for x, err := range indexfile.All(context.Background(), mustOpen(exampleStore()).Tree, func(finding.Finding) {}) {
 		if err != nil {
 			fmt.Println(err)
 			continue
@@ -111,23 +113,23 @@ func ExampleDir_IndexFiles() {
 	// 1 4096 <nil>
 }
 
-func ExampleDir_Match() {
+func Example_match() {
 	d := mustOpen(exampleStore())
 	f := finder.Filter{Topic: "TopicA", Key: "order-1"}
 	for r, err := range d.Log(context.Background(), read.LogRange{From: 4096}, func(finding.Finding) {}) {
-		fmt.Println(d.Match(&f, &r), err)
+		fmt.Println(finder.Match(d, &f, &r), err)
 	}
 	// Output: true <nil>
 }
 
-func ExampleDir_Require() {
+func Example_require() {
 	err := mustOpen(exampleStore()).Require(read.Sizes{CommitLog: 1 << 30})
 	fmt.Println(err)
 	// Output: commitlog/00000000000000000000: offset 0: 4096 bytes, 1073741824 asked for
 }
 
-func ExampleDir_Check() {
-	for f, err := range mustOpen(exampleStore()).Check(context.Background(), checker.Options{}) {
+func Example_check() {
+	for f, err := range checker.Run(context.Background(), mustOpen(exampleStore()), checker.Options{}) {
 		if f.Kind == finding.WrongUnit || f.Kind == finding.BadMagic {
 			fmt.Println(f.Kind, f.File, f.Offset, err)
 		}
@@ -137,8 +139,8 @@ func ExampleDir_Check() {
 	// wrong magic commitlog/00000000000000000000 101 <nil>
 }
 
-func ExampleDir_Explain() {
-	x, err := mustOpen(exampleStore()).Explain("consumequeue/TopicA/0/00000000000000000000", 29)
+func Example_explain() {
+	x, err := explain.Byte(mustOpen(exampleStore()), "consumequeue/TopicA/0/00000000000000000000", 29)
 	fmt.Println(x.What, x.Fields[x.Field].Name, x.Fields[x.Field].Value, err)
 	// Output: unit 1 of queue TopicA/0 record size 101 <nil>
 }

@@ -54,7 +54,7 @@ func TestExplainNamesTheFieldOfAByte(t *testing.T) {
 		t.Run(tt.what+"/"+tt.field, func(t *testing.T) {
 			dir := dirs[tt.store]
 			before := golden.Snapshot(t, dir)
-			x, err := open(t, dir).Explain(tt.file, tt.offset)
+			x, err := explain.Byte(open(t, dir), tt.file, tt.offset)
 			require.NoError(t, err)
 			require.Equal(t, before, golden.Snapshot(t, dir))
 			require.Equal(t, tt.what, x.What)
@@ -78,9 +78,9 @@ func TestExplainOfWhatIsNotThere(t *testing.T) {
 		file   string
 		offset int64
 	}{{"checkpoint", -1}, {"checkpoint", 4096}, {"../checkpoint", 0}, {"nowhere/x", 0}} {
-		_, err := d.Explain(tt.file, tt.offset)
+		_, err := explain.Byte(d, tt.file, tt.offset)
 		require.Error(t, err)
 	}
-	_, err := d.Explain("checkpoint", 1<<40)
+	_, err := explain.Byte(d, "checkpoint", 1<<40)
 	require.ErrorIs(t, err, explain.ErrNothingThere)
 }

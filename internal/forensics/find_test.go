@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	finder "github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -19,11 +18,11 @@ import (
 )
 
 func TestFindSaysHowFarItLooked(t *testing.T) {
-	d, err := forensics.Open(os.DirFS(golden.Unpack(t, "rocketmq-4.9.7/missing-index")))
+	d, err := read.Open(os.DirFS(golden.Unpack(t, "rocketmq-4.9.7/missing-index")))
 	require.NoError(t, err)
 	looked := &finder.Looked{}
 	find := func(key string, most int64) (n int) {
-		for _, err := range d.Find(t.Context(), finder.Filter{Topic: "GoldenNormal", Key: key}, finder.Options{MaxScan: most, Looked: looked}, func(finding.Finding) {}) {
+		for _, err := range finder.InLog(t.Context(), d, finder.Filter{Topic: "GoldenNormal", Key: key}, finder.Options{MaxScan: most, Looked: looked}, func(finding.Finding) {}) {
 			require.NoError(t, err)
 			n++
 		}
@@ -42,7 +41,7 @@ func TestFindSaysHowFarItLooked(t *testing.T) {
 // Lookup by queue position also works without the queue's files.
 func TestEveryRecordIsFoundByItsPlace(t *testing.T) {
 	for _, name := range []string{"rocketmq-4.9.7/clean", "rocketmq-5.3.3/missing-cq", "rocketmq-3.1.4/clean"} {
-		d, err := forensics.Open(os.DirFS(golden.Unpack(t, name)))
+		d, err := read.Open(os.DirFS(golden.Unpack(t, name)))
 		require.NoError(t, err)
 		n := 0
 		for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
@@ -52,7 +51,7 @@ func TestEveryRecordIsFoundByItsPlace(t *testing.T) {
 				continue
 			}
 			var got []int64
-			for r, err := range d.ByPlace(t.Context(), string(r.Topic), r.QueueID, r.QueueOffset, finder.Options{}, func(finding.Finding) {}) {
+			for r, err := range finder.ByPlace(t.Context(), d, string(r.Topic), r.QueueID, r.QueueOffset, finder.Options{}, func(finding.Finding) {}) {
 				require.NoError(t, err)
 				got = append(got, r.PhysicalOffset)
 			}
@@ -64,7 +63,7 @@ func TestEveryRecordIsFoundByItsPlace(t *testing.T) {
 
 func ExampleDir_Find() {
 	looked := &finder.Looked{}
-	for r, err := range mustOpen(exampleStore()).Find(context.Background(), finder.Filter{Topic: "TopicA", Key: "order-1"}, finder.Options{Looked: looked}, func(finding.Finding) {}) {
+	for r, err := range finder.InLog(context.Background(), mustOpen(exampleStore()), finder.Filter{Topic: "TopicA", Key: "order-1"}, finder.Options{Looked: looked}, func(finding.Finding) {}) {
 		fmt.Println(r.PhysicalOffset, err)
 	}
 	fmt.Println(looked)
@@ -74,14 +73,14 @@ func ExampleDir_Find() {
 }
 
 func ExampleDir_ByPlace() {
-	for r, err := range mustOpen(exampleStore()).ByPlace(context.Background(), "TopicA", 0, 0, finder.Options{}, func(finding.Finding) {}) {
+	for r, err := range finder.ByPlace(context.Background(), mustOpen(exampleStore()), "TopicA", 0, 0, finder.Options{}, func(finding.Finding) {}) {
 		fmt.Println(r.PhysicalOffset, err)
 	}
 	// Output: 0 <nil>
 }
 
 func ExampleDir_FromTime() {
-	for r, err := range mustOpen(exampleStore()).FromTime(context.Background(), 1700000000100, finder.Filter{}, func(finding.Finding) {}) {
+	for r, err := range finder.FromTime(context.Background(), mustOpen(exampleStore()), 1700000000100, finder.Filter{}, func(finding.Finding) {}) {
 		fmt.Println(r.PhysicalOffset, err)
 	}
 	// Output:
@@ -96,10 +95,10 @@ func ExampleDir_UnitAt() {
 }
 
 func BenchmarkMatchWhere(b *testing.B) {
-	d, f := &forensics.Dir{}, &finder.Filter{Where: func(r *commitlog.Record) bool { return r.Size > 0 }}
+	d, f := &read.Dir{}, &finder.Filter{Where: func(r *commitlog.Record) bool { return r.Size > 0 }}
 	b.ReportAllocs()
 	for b.Loop() {
-		d.Match(f, &read.LogRecord{})
+		finder.Match(d, f, &read.LogRecord{})
 	}
 }
 
@@ -118,10 +117,10 @@ func TestFromTimeStepsOverWrongTimes(t *testing.T) {
 		files[fmt.Sprintf("commitlog/%020d", offset)] = &fstest.MapFile{Data: b}
 		offset += int64(len(b))
 	}
-	d, err := forensics.Open(files)
+	d, err := read.Open(files)
 	require.NoError(t, err)
 	var got []int64
-	for r, err := range d.FromTime(t.Context(), dawn+2, finder.Filter{}, func(finding.Finding) {}) {
+	for r, err := range finder.FromTime(t.Context(), d, dawn+2, finder.Filter{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
 		got = append(got, r.StoreTimestamp)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -30,7 +29,7 @@ func TestAZipArchiveReadsLikeTheDirectory(t *testing.T) {
 			r, err := zip.OpenReader(archive)
 			require.NoError(t, err)
 			defer r.Close()
-			d, err := forensics.Open(r)
+			d, err := read.Open(r)
 			require.NoError(t, err)
 
 			want := golden.Load(t, name)

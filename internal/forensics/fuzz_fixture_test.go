@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/backup"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/diff"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -106,11 +106,11 @@ func (all fixtures) changed(which uint8, changes []byte) fstest.MapFS {
 func FuzzCheckOfFixtures(f *testing.F) {
 	stores := fuzzedFixtures(f)
 	f.Fuzz(func(t *testing.T, which uint8, changes []byte) {
-		d, err := forensics.Open(stores.changed(which, changes))
+		d, err := read.Open(stores.changed(which, changes))
 		if err != nil {
 			return
 		}
-		for f, err := range d.Check(t.Context(), checker.Options{Max: 10}) {
+		for f, err := range checker.Run(t.Context(), d, checker.Options{Max: 10}) {
 			require.NoError(t, err)
 			require.NotEmpty(t, f.File)
 			require.GreaterOrEqual(t, f.Offset, int64(0))
@@ -122,24 +122,24 @@ func FuzzCheckOfFixtures(f *testing.F) {
 func FuzzVerbsOfFixtures(f *testing.F) {
 	stores := fuzzedFixtures(f)
 	f.Fuzz(func(t *testing.T, which uint8, changes []byte) {
-		whole, err := forensics.Open(stores[int(which)%len(stores)].files)
+		whole, err := read.Open(stores[int(which)%len(stores)].files)
 		require.NoError(t, err)
 		files := stores.changed(which, changes)
-		d, err := forensics.Open(files)
+		d, err := read.Open(files)
 		if err != nil {
 			return
 		}
 		c := &collector{}
-		s, err := d.Stat(t.Context(), stat.Options{}, c.add)
+		s, err := stat.Run(t.Context(), d, stat.Options{}, c.add)
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, s.Log.Records, int64(0))
-		for _, list := range []iter.Seq2[transactions.Transaction, error]{d.Transactions(t.Context(), c.add), d.HalfTransactions(t.Context(), c.add)} {
+		for _, list := range []iter.Seq2[transactions.Transaction, error]{transactions.InStateTable(t.Context(), d, c.add), transactions.OpenHalves(t.Context(), d, c.add)} {
 			for tx, err := range list {
 				require.NoError(t, err)
 				require.GreaterOrEqual(t, tx.Number, int64(0))
 			}
 		}
-		for _, err := range d.RedoUnits(t.Context(), c.add) {
+		for _, err := range transactions.RedoUnits(t.Context(), d, c.add) {
 			require.NoError(t, err)
 		}
 		n := 0
@@ -150,16 +150,16 @@ func FuzzVerbsOfFixtures(f *testing.F) {
 				continue
 			}
 			id, topic, queue, offset := r.ID(), string(r.Topic), r.QueueID, r.QueueOffset
-			if w, err := d.Why(t.Context(), reasons.Request{ID: id}, c.add); err == nil {
+			if w, err := reasons.Run(t.Context(), d, reasons.Request{ID: id}, c.add); err == nil {
 				require.Less(t, w.Break, len(w.Steps))
 			}
-			_, _ = d.Why(t.Context(), reasons.Request{Topic: topic, QueueID: queue, QueueOffset: offset}, c.add)
-			_, _ = d.Trace(t.Context(), id, reasons.TraceOptions{}, c.add)
+			_, _ = reasons.Run(t.Context(), d, reasons.Request{Topic: topic, QueueID: queue, QueueOffset: offset}, c.add)
+			_, _ = reasons.Trace(t.Context(), d, id, reasons.TraceOptions{}, c.add)
 		}
-		_, err = forensics.Diff(t.Context(), whole, d, diff.Options{Max: 10}, c.add)
+		_, err = diff.Run(t.Context(), whole, d, diff.Options{Max: 10}, c.add)
 		require.NoError(t, err)
 		m := &memTarget{}
-		_, err = d.Snapshot(t.Context(), m, c.add)
+		_, err = backup.Run(t.Context(), d, m, c.add)
 		require.NoError(t, err)
 		for name, file := range m.files {
 			require.LessOrEqual(t, len(file.b), len(files[name].Data))

@@ -7,8 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
+	finder "github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
+	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/redolog"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -62,7 +65,7 @@ func FuzzDir(f *testing.F) {
 // readAll walks everything.
 func readAll(t *testing.T, s tree) {
 	t.Helper()
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	c := &collector{}
 	for r, err := range d.Log(t.Context(), read.LogRange{}, c.add) {
@@ -71,14 +74,14 @@ func readAll(t *testing.T, s tree) {
 			require.NoError(t, r.CheckBody())
 			require.Equal(t, int(r.Size), r.EncodedSize())
 		}
-		for _, err := range d.ByID(t.Context(), r.ID(), "", c.add) {
+		for _, err := range finder.ByID(t.Context(), d, r.ID(), "", c.add) {
 			require.NoError(t, err)
 		}
 	}
 	for _, err := range d.Queues(t.Context(), read.QueueFilter{}, c.add) {
 		require.NoError(t, err)
 	}
-	for x, err := range d.IndexFiles(t.Context(), c.add) {
+	for x, err := range indexfile.All(t.Context(), d.Tree, c.add) {
 		require.NoError(t, err)
 		for _, err := range x.Slots() {
 			require.NoError(t, err)
@@ -87,20 +90,20 @@ func readAll(t *testing.T, s tree) {
 			require.NoError(t, err)
 		}
 	}
-	for r, err := range d.ByKey(t.Context(), "TopicA", "Aa", c.add) {
+	for r, err := range finder.ByKey(t.Context(), d, "TopicA", "Aa", c.add) {
 		require.NoError(t, err)
 		require.Equal(t, "TopicA", string(r.Topic))
 	}
-	id, err := d.Identify(t.Context())
+	id, err := identify.Run(t.Context(), d)
 	require.NoError(t, err)
 	require.Contains(t, []string{"3.1", "4.9", "5.3"}, id.Dialect)
-	for f, err := range d.Check(t.Context(), checker.Options{}) {
+	for f, err := range checker.Run(t.Context(), d, checker.Options{}) {
 		require.NoError(t, err)
 		require.NotEmpty(t, f.File)
 	}
 	for name, m := range s.MapFS {
 		for at := 0; at < len(m.Data); at += 1 + len(m.Data)/5 {
-			if x, err := d.Explain(name, int64(at)); err == nil {
+			if x, err := explain.Byte(d, name, int64(at)); err == nil {
 				require.LessOrEqual(t, x.Start, int64(at))
 			}
 		}

@@ -7,16 +7,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	finder "github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
 
 // compareIndex compares shape, header, slots and entries of all files.
-func compareIndex(t *testing.T, d *forensics.Dir, want *golden.Expected) {
+func compareIndex(t *testing.T, d *read.Dir, want *golden.Expected) {
 	c := &collector{}
 	var got []golden.IndexFile
-	for x, err := range d.IndexFiles(t.Context(), c.add) {
+	for x, err := range indexfile.All(t.Context(), d.Tree, c.add) {
 		require.NoError(t, err)
 		require.True(t, x.Known, x.File)
 		require.Equal(t, want.Config().IndexSlots, x.Shape.Slots)
@@ -48,14 +50,14 @@ func goldenIndex(t *testing.T, x *indexfile.File) golden.IndexFile {
 
 // compareKeys repeats a sample of the queries made to the real store, including all with several hits. We may find
 // more where its index lost keys, but never less.
-func compareKeys(t *testing.T, d *forensics.Dir, want *golden.Expected) {
+func compareKeys(t *testing.T, d *read.Dir, want *golden.Expected) {
 	for i, q := range want.AfterLoad().KeyQueries {
 		if i%16 != 0 && len(q.PhysicalOffsets) == 1 {
 			continue
 		}
 		var got []int64
 		c := &collector{}
-		for r, err := range d.ByKey(t.Context(), q.Topic, q.Key, c.add) {
+		for r, err := range finder.ByKey(t.Context(), d, q.Topic, q.Key, c.add) {
 			require.NoError(t, err)
 			got = append(got, r.PhysicalOffset)
 		}
@@ -67,10 +69,10 @@ func compareKeys(t *testing.T, d *forensics.Dir, want *golden.Expected) {
 }
 
 // compareTransactions compares all records of the state table and all units of the redo log of 3.1.
-func compareTransactions(t *testing.T, d *forensics.Dir, want *golden.Expected) {
+func compareTransactions(t *testing.T, d *read.Dir, want *golden.Expected) {
 	c := &collector{}
 	records := []golden.StateRecord{}
-	for r, err := range d.StateTable(t.Context(), c.add) {
+	for r, err := range transactions.StateTable(t.Context(), d, c.add) {
 		require.NoError(t, err)
 		records = append(records, golden.StateRecord{
 			Number: r.Number, PhysicalOffset: r.CommitOffset, Size: r.Size, StoredAt: r.StoredAt, GroupHash: r.GroupHash,
@@ -79,7 +81,7 @@ func compareTransactions(t *testing.T, d *forensics.Dir, want *golden.Expected) 
 	}
 	require.ElementsMatch(t, want.StateTable(), records)
 	units := []golden.Unit{}
-	for u, err := range d.RedoLog(t.Context(), c.add) {
+	for u, err := range transactions.RedoLog(t.Context(), d, c.add) {
 		require.NoError(t, err)
 		units = append(units, golden.Unit{
 			Index: u.Index, PhysicalOffset: u.PhysicalOffset, Size: u.Size, TagsCode: u.TagsCode,

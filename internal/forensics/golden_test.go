@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -32,9 +31,9 @@ func (c *collector) brief() []string {
 	return out
 }
 
-func open(t testing.TB, dir string) *forensics.Dir {
+func open(t testing.TB, dir string) *read.Dir {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	return d
 }
@@ -60,7 +59,7 @@ func TestGoldenStores(t *testing.T) {
 }
 
 // compareLog compares all fields of all records.
-func compareLog(t *testing.T, d *forensics.Dir, want *golden.Expected) {
+func compareLog(t *testing.T, d *read.Dir, want *golden.Expected) {
 	var got []golden.Record
 	c := &collector{}
 	for r, err := range d.Log(t.Context(), read.LogRange{}, c.add) {
@@ -89,7 +88,7 @@ func listed(want *golden.Expected) []golden.Record {
 	return out
 }
 
-func goldenRecord(t *testing.T, d *forensics.Dir, r *read.LogRecord) golden.Record {
+func goldenRecord(t *testing.T, d *read.Dir, r *read.LogRecord) golden.Record {
 	t.Helper()
 	sum := md5.Sum(r.Body)
 	g := golden.Record{
@@ -109,7 +108,7 @@ func goldenRecord(t *testing.T, d *forensics.Dir, r *read.LogRecord) golden.Reco
 }
 
 // compareQueues compares all units, pre-blank fillers and batch units included.
-func compareQueues(t *testing.T, d *forensics.Dir, want *golden.Expected) {
+func compareQueues(t *testing.T, d *read.Dir, want *golden.Expected) {
 	c := &collector{}
 	queues, batches := listQueues(t, d, c)
 	require.Equal(t, someQueues(want.Queues()), queues)
@@ -128,7 +127,7 @@ func someQueues(all []golden.Queue) []golden.Queue {
 	return out
 }
 
-func listQueues(t *testing.T, d *forensics.Dir, c *collector) (queues []golden.Queue, batches []golden.BatchQueue) {
+func listQueues(t *testing.T, d *read.Dir, c *collector) (queues []golden.Queue, batches []golden.BatchQueue) {
 	t.Helper()
 	for u, err := range d.Queues(t.Context(), read.QueueFilter{}, c.add) {
 		require.NoError(t, err)
@@ -153,7 +152,7 @@ func listQueues(t *testing.T, d *forensics.Dir, c *collector) (queues []golden.Q
 }
 
 // compareExtensions compares all extension units.
-func compareExtensions(t *testing.T, d *forensics.Dir, want *golden.Expected) {
+func compareExtensions(t *testing.T, d *read.Dir, want *golden.Expected) {
 	c := &collector{}
 	var got []golden.ExtQueue
 	for u, err := range d.Extensions(t.Context(), read.QueueFilter{}, c.add) {

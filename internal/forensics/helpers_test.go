@@ -11,7 +11,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -78,7 +77,7 @@ func unit(off int64, size int32) []byte {
 // offsets walks the log and returns the physical offsets of its records.
 func offsets(t *testing.T, fsys fs.FS, r read.LogRange) ([]int64, *collector) {
 	t.Helper()
-	d, err := forensics.Open(fsys)
+	d, err := read.Open(fsys)
 	require.NoError(t, err)
 	c := &collector{}
 	var got []int64
@@ -92,7 +91,7 @@ func offsets(t *testing.T, fsys fs.FS, r read.LogRange) ([]int64, *collector) {
 // indexes walks the queues and returns the indexes of their units.
 func indexes(t *testing.T, fsys fs.FS) ([]int64, *collector) {
 	t.Helper()
-	d, err := forensics.Open(fsys)
+	d, err := read.Open(fsys)
 	require.NoError(t, err)
 	c := &collector{}
 	var got []int64

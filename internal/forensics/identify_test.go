@@ -5,15 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
 
 // compareIdentity compares line, cleanness, sizes and counts.
-func compareIdentity(t *testing.T, d *forensics.Dir, want *golden.Expected) {
-	id, err := d.Identify(t.Context())
+func compareIdentity(t *testing.T, d *read.Dir, want *golden.Expected) {
+	id, err := identify.Run(t.Context(), d)
 	require.NoError(t, err)
 	require.Equal(t, want.Line(), id.Dialect, id.Why)
 	require.Equal(t, want.Abort(), !id.Clean)

@@ -8,8 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/index"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	finder "github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 )
 
 const (
@@ -41,11 +43,11 @@ func entryAt(number int32) int64 {
 // find returns the offsets of the records with a key.
 func find(t *testing.T, s tree, key string) ([]int64, *collector) {
 	t.Helper()
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	c := &collector{}
 	var got []int64
-	for r, err := range d.ByKey(t.Context(), "TopicA", key, c.add) {
+	for r, err := range finder.ByKey(t.Context(), d, "TopicA", key, c.add) {
 		require.NoError(t, err)
 		got = append(got, r.PhysicalOffset)
 	}
@@ -119,11 +121,11 @@ func TestIndexFilesOfUnknownShapeAreStillListed(t *testing.T) {
 	s.put("index/20250101000000000", make([]byte, 30))
 	s.put("index/20260101000000000", nil)
 	s.put("index/readme", nil)
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	c := &collector{}
 	var got []string
-	for x, err := range d.IndexFiles(t.Context(), c.add) {
+	for x, err := range indexfile.All(t.Context(), d.Tree, c.add) {
 		require.NoError(t, err)
 		got = append(got, fmt.Sprint(x.File, x.Shape, x.Known, x.IndexCount))
 	}
@@ -140,11 +142,11 @@ func TestAnInvalidIndexHeaderIsReported(t *testing.T) {
 	b := indexFile([]string{"x", "y"}, []int64{0, 101})
 	binary.BigEndian.PutUint32(b[36:], 0x7FFFFFFF) // index count
 	s.put("index/20230101000000000", b)
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	c := &collector{}
 	n := 0
-	for x, err := range d.IndexFiles(t.Context(), c.add) {
+	for x, err := range indexfile.All(t.Context(), d.Tree, c.add) {
 		require.NoError(t, err)
 		n++
 		for _, err := range x.Entries() {
@@ -164,11 +166,11 @@ func TestByIDTakesTheIDsOfBrokersAndOfClients(t *testing.T) {
 	b := record(0, "one")
 	b = append(b, record(int64(len(b)), "two", "UNIQ_KEY", unique)...)
 	s.log(0, 4096, b)
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	for id, want := range map[string]int{"0A00000100002A9F0000000000000000": 1, unique: 1, "0A00000100002A9F0000000000000001": 0, "0A00000200002A9F0000000000000000": 0} {
 		n := 0
-		for _, err := range d.ByID(t.Context(), id, "", func(finding.Finding) {}) {
+		for _, err := range finder.ByID(t.Context(), d, id, "", func(finding.Finding) {}) {
 			require.NoError(t, err)
 			n++
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
@@ -143,7 +143,7 @@ func TestARecordWithAWrongCRCIsGivenAsDamaged(t *testing.T) {
 	s, b := newTree(), records(0, 3)
 	b[recordSize+88] ^= 1 // in the body
 	s.log(0, 4096, b)
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	var damaged []string
 	c := &collector{}
@@ -236,7 +236,7 @@ func TestAnUnreadableFileIsAnErrorAndTheWalkGoesOn(t *testing.T) {
 	for _, start := range []int64{0, 4096, 8192} {
 		s.log(start, 4096, records(start, 1), blank(4096, recordSize))
 	}
-	d, err := forensics.Open(brokenFS{s, "commitlog/00000000000000004096"})
+	d, err := read.Open(brokenFS{s, "commitlog/00000000000000004096"})
 	require.NoError(t, err)
 	var got []int64
 	var errs []error
@@ -251,7 +251,7 @@ func TestAnUnreadableFileIsAnErrorAndTheWalkGoesOn(t *testing.T) {
 	require.Len(t, errs, 1)
 	require.ErrorIs(t, errs[0], errBroken)
 
-	id, err := d.Identify(t.Context())
+	id, err := identify.Run(t.Context(), d)
 	require.NoError(t, err)
 	require.Len(t, id.Findings, 1)
 	require.Equal(t, finding.Unreadable, id.Findings[0].Kind)
@@ -262,7 +262,7 @@ func TestWalksEndWithTheirContext(t *testing.T) {
 	s := newTree()
 	s.log(0, 4096, records(0, 1))
 	s.queue("TopicA", 0, 0, 5, unit(0, recordSize))
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -272,14 +272,14 @@ func TestWalksEndWithTheirContext(t *testing.T) {
 	for _, err := range d.Queues(ctx, read.QueueFilter{}, func(finding.Finding) {}) {
 		require.ErrorIs(t, err, context.Canceled)
 	}
-	_, err = d.Identify(ctx)
+	_, err = identify.Run(ctx, d)
 	require.ErrorIs(t, err, context.Canceled)
 }
 
 func TestADirectoryWithoutAStoreIsRefused(t *testing.T) {
-	_, err := forensics.Open(os.DirFS(golden.TempDir(t)))
+	_, err := read.Open(os.DirFS(golden.TempDir(t)))
 	require.ErrorIs(t, err, read.ErrNoStore)
-	_, err = forensics.Open(os.DirFS(golden.TempDir(t) + "/nowhere"))
+	_, err = read.Open(os.DirFS(golden.TempDir(t) + "/nowhere"))
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
 
@@ -289,9 +289,9 @@ func TestIdentifyKeepsABoundedNumberOfFindings(t *testing.T) {
 		s.put(fmt.Sprintf("commitlog/%d", i), nil)
 	}
 	s.put("commitlog/00000000000000000000", records(0, 1))
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
-	id, err := d.Identify(t.Context())
+	id, err := identify.Run(t.Context(), d)
 	require.NoError(t, err)
 	require.Len(t, id.Findings, 10_001)
 	require.Equal(t, finding.More, id.Findings[10_000].Kind)

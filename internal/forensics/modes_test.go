@@ -12,10 +12,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
+	finder "github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	reasons "github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
@@ -47,8 +50,8 @@ func TestEveryModeReadsAsTheRealBrokerReadsIt(t *testing.T) {
 				require.NoError(t, err)
 				record := want.Raw.CommitLog.Records[n]
 				require.Equal(t, record.RecordMD5, fmt.Sprintf("%x", md5.Sum(r.AppendTo(nil))))
-				require.Equal(t, record.PhysicalOffset, onlyRecord(t, d.ByID(t.Context(), record.MsgID, "", fail)))
-				why, err := d.Why(t.Context(), reasons.Request{ID: record.MsgID}, fail)
+				require.Equal(t, record.PhysicalOffset, onlyRecord(t, finder.ByID(t.Context(), d, record.MsgID, "", fail)))
+				why, err := reasons.Run(t.Context(), d, reasons.Request{ID: record.MsgID}, fail)
 				require.NoError(t, err)
 				place := fmt.Sprintf(` at %d\b`, record.PhysicalOffset)
 				if record.Topic == names.HalfTopic { // each check stores it again, and Why shows the last copy
@@ -110,7 +113,7 @@ func TestDamageInTheRarerModesIsNamed(t *testing.T) {
 			require.NoError(t, errors.Join(err, f.Close()))
 			var stats checker.Stats
 			var found []string
-			for f, err := range open(t, dir).Check(t.Context(), checker.Options{Stats: &stats}) {
+			for f, err := range checker.Run(t.Context(), open(t, dir), checker.Options{Stats: &stats}) {
 				if err != nil {
 					require.ErrorContains(t, err, tt.file)
 				}
@@ -131,18 +134,18 @@ func TestDLedgerLogThatIsNotThereDoesNotPassForEmpty(t *testing.T) {
 	_, _, err := open(t, dir).Segments(func(finding.Finding) {})
 	require.ErrorContains(t, err, "--commitlog")
 
-	d, err := forensics.Open(forensics.WithLog(os.DirFS(dir), os.DirFS(elsewhere)))
+	d, err := read.Open(storefs.WithLog(os.DirFS(dir), os.DirFS(elsewhere)))
 	require.NoError(t, err)
-	id, err := d.Identify(t.Context())
+	id, err := identify.Run(t.Context(), d)
 	require.NoError(t, err)
 	require.Empty(t, id.Findings)
 	require.EqualValues(t, 182, id.CommitLog.Records)
 
 	zeros := newTree()
 	zeros.put("dledger-a/data/00000000000000000000", make([]byte, 4096))
-	d, err = forensics.Open(zeros)
+	d, err = read.Open(zeros)
 	require.NoError(t, err)
-	id, err = d.Identify(t.Context())
+	id, err = identify.Run(t.Context(), d)
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(id.Findings), "no readable entry")
 }
@@ -150,7 +153,7 @@ func TestDLedgerLogThatIsNotThereDoesNotPassForEmpty(t *testing.T) {
 func TestExplainKnowsDLedgerSegments(t *testing.T) {
 	d := open(t, golden.UnpackMode(t, "dledger-4.9.7"))
 	for offset, want := range map[int64]string{279 + 16: "header of a DLedger entry", 279 + 48: "record", 16383: "end mark"} {
-		x, err := d.Explain("dledger-n0/data/00000000000000000000", offset)
+		x, err := explain.Byte(d, "dledger-n0/data/00000000000000000000", offset)
 		require.NoError(t, err)
 		require.Contains(t, x.What, want)
 	}
@@ -159,7 +162,7 @@ func TestExplainKnowsDLedgerSegments(t *testing.T) {
 func TestWaitingMatchesWhatTheRealBrokerDelivered(t *testing.T) {
 	for _, name := range []string{"pop-5.3.3", "pop-kv-5.3.3"} {
 		d := open(t, golden.UnpackMode(t, name))
-		waiting, err := d.Waiting(t.Context())
+		waiting, err := timers.ReadWaiting(t.Context(), d)
 		require.NoError(t, err)
 		require.NotEmpty(t, waiting.Popped)
 		for _, m := range golden.LoadMode(t, name).Owed.Messages {
@@ -169,11 +172,11 @@ func TestWaitingMatchesWhatTheRealBrokerDelivered(t *testing.T) {
 			require.Equal(t, m[3] == "owed", popped, "%s %v", name, m)
 		}
 	}
-	waiting, err := open(t, golden.UnpackMode(t, "timer-waiting-5.3.3")).Waiting(t.Context())
+	waiting, err := timers.ReadWaiting(t.Context(), open(t, golden.UnpackMode(t, "timer-waiting-5.3.3")))
 	require.NoError(t, err)
 	require.Equal(t, strings.Count(fmt.Sprint(golden.LoadMode(t, "timer-waiting-5.3.3").Facts.Sent), "waiting"), waiting.Timers)
 
-	waiting, err = open(t, golden.UnpackMode(t, "rocksdbstore-5.5.0")).Waiting(t.Context())
+	waiting, err = timers.ReadWaiting(t.Context(), open(t, golden.UnpackMode(t, "rocksdbstore-5.5.0")))
 	require.NoError(t, err)
 	require.Equal(t, []int{3, 2}, []int{waiting.Timers, waiting.RocksDBTransactions})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
@@ -25,7 +26,7 @@ func TestPipesAreNotOpened(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
 		require.NoError(t, syscall.Mkfifo(name, 0o644))
 	}
-	id, err := open(t, dir).Identify(t.Context())
+	id, err := identify.Run(t.Context(), open(t, dir))
 	require.NoError(t, err)
 	c := collector{id.Findings}
 	require.Subset(t, c.brief(), []string{

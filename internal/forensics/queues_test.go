@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
@@ -60,7 +60,7 @@ func TestQueuesComeByTopicAndNumber(t *testing.T) {
 	}{{"b", 10}, {"b", 9}, {"a", 0}, {"%RETRY%g", 0}} {
 		s.queue(q.topic, q.id, 0, 10, unit(0, 101))
 	}
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	var got []any
 	for u, err := range d.Queues(t.Context(), read.QueueFilter{}, func(finding.Finding) {}) {
@@ -102,9 +102,9 @@ func TestQueuesInRocksDBAreRecognised(t *testing.T) {
 	got, c := indexes(t, s)
 	require.Empty(t, got)
 	require.Equal(t, []string{"not read|consumequeue|0"}, c.brief())
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
-	id, err := d.Identify(t.Context())
+	id, err := identify.Run(t.Context(), d)
 	require.NoError(t, err)
 	require.Equal(t, []read.Recognised{{What: "queues in RocksDB", Path: "consumequeue"}}, id.Recognised)
 }
@@ -116,7 +116,7 @@ func TestAnExtensionEndsAtItsFirstInvalidUnit(t *testing.T) {
 	binary.BigEndian.PutUint16(bad[18:], 7)
 	s.put("consumequeue_ext/TopicA/0/00000000000000000000", file(1024, good, bad, good))
 	s.put("consumequeue_ext/TopicA/0/00000000000000001024", file(1024, good))
-	d, err := forensics.Open(s)
+	d, err := read.Open(s)
 	require.NoError(t, err)
 	var got []int64
 	c := &collector{}

@@ -12,7 +12,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
@@ -32,10 +31,10 @@ type rebuildResult struct {
 	files    map[string]uint64
 }
 
-func mustRebuild(t *testing.T, d *forensics.Dir, to mappedfile.FS, o rebuild.Options) (_ rebuildResult, resumedAt int64) {
+func mustRebuild(t *testing.T, d *read.Dir, to mappedfile.FS, o rebuild.Options) (_ rebuildResult, resumedAt int64) {
 	t.Helper()
 	var c collector
-	made, err := d.Rebuild(t.Context(), to, o, c.add)
+	made, err := rebuild.Run(t.Context(), d, to, o, c.add)
 	require.NoError(t, err)
 	resumedAt, made.ResumedAt = made.ResumedAt, 0
 	return rebuildResult{*made, c.all, hashFiles(t, to, ".", map[string]uint64{})}, resumedAt
@@ -82,7 +81,7 @@ func TestARebuildResumesAfterPowerCuts(t *testing.T) {
 				for _, after := range []int{step, step % 23} { // the second cut hits the resumption
 					c := crashfs.New(disk)
 					c.CrashAfter(after)
-					_, err := d.Rebuild(t.Context(), c, o, func(finding.Finding) {})
+					_, err := rebuild.Run(t.Context(), d, c, o, func(finding.Finding) {})
 					require.ErrorIs(t, err, crashfs.ErrCrashed)
 					disk = c.Image(uint64(step))
 				}
@@ -150,12 +149,12 @@ func TestARebuildResumesOnlyOnTheSameRecords(t *testing.T) {
 				fill(s.tree, n, 3)
 			}
 			ctx, cancel := context.WithCancel(t.Context())
-			_, err := openFS(t, cancelAtOpen{s.tree, segment(3), cancel}).Rebuild(ctx, s.to, s.o, func(finding.Finding) {})
+			_, err := rebuild.Run(ctx, openFS(t, cancelAtOpen{s.tree, segment(3), cancel}), s.to, s.o, func(finding.Finding) {})
 			require.ErrorIs(t, err, context.Canceled)
 			tt.change(s)
 			d, opens := countOpens(t, s.tree)
 			if tt.refusal != "" {
-				_, err := d.Rebuild(t.Context(), s.to, s.o, func(finding.Finding) {})
+				_, err := rebuild.Run(t.Context(), d, s.to, s.o, func(finding.Finding) {})
 				require.ErrorIs(t, err, rebuild.ErrCannotResume)
 				require.ErrorContains(t, err, tt.refusal)
 				require.Contains(t, golden.ReadFile(t, s.to, rebuild.SummaryFile), `"unfinished":true`)

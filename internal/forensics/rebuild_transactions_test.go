@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -48,7 +49,7 @@ func TestTransactionFilesAreMadeAsJavaWroteThem(t *testing.T) {
 		t.Run(base, func(t *testing.T) {
 			d, to := open(t, golden.Unpack(t, name)), golden.TempDir(t)
 			fsys := ostest.OpenDir(t, to, nil)
-			made, err := d.Rebuild(t.Context(), fsys, rebuild.Options{
+			made, err := rebuild.Run(t.Context(), d, fsys, rebuild.Options{
 				States: true, Redo: true, Sizes: read.Sizes{StateTable: 288},
 			}, func(finding.Finding) {})
 			require.NoError(t, err)
@@ -66,7 +67,7 @@ func TestTransactionFilesAreMadeAsJavaWroteThem(t *testing.T) {
 			rebuilt := open(t, to)
 			var got []golden.OpenTransaction
 			n := int64(0)
-			for s, err := range rebuilt.StateTable(t.Context(), func(finding.Finding) {}) {
+			for s, err := range transactions.StateTable(t.Context(), rebuilt, func(finding.Finding) {}) {
 				require.NoError(t, err)
 				n++
 				if s.State == 4 {

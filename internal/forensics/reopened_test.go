@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -63,7 +64,7 @@ func TestStoresThatTheRealProgramRecoveredAreListed(t *testing.T) {
 				}
 			}
 			require.Empty(t, c.all)
-			id, err := d.Identify(t.Context())
+			id, err := identify.Run(t.Context(), d)
 			require.NoError(t, err)
 			require.True(t, id.Clean)
 		})

@@ -11,7 +11,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	finder "github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -33,10 +32,10 @@ func (c openCounter) Open(name string) (fs.File, error) {
 	return c.tree.Open(name)
 }
 
-func countOpens(t *testing.T, s tree) (*forensics.Dir, map[string]int) {
+func countOpens(t *testing.T, s tree) (*read.Dir, map[string]int) {
 	t.Helper()
 	c := openCounter{s, make(map[string]int)}
-	d, err := forensics.Open(c)
+	d, err := read.Open(c)
 	require.NoError(t, err)
 	return d, c.opens
 }
@@ -74,7 +73,7 @@ func TestAKeyWithManyHitsDoesNotOpenTheLogPerHit(t *testing.T) {
 	require.NoError(t, err)
 	defer to.(io.Closer).Close()
 	o := rebuild.Options{Index: true, Sizes: read.Sizes{IndexSlots: 7, IndexEntries: 600}}
-	_, err = mustOpen(s).Rebuild(t.Context(), to, o, func(finding.Finding) {})
+	_, err = rebuild.Run(t.Context(), mustOpen(s), to, o, func(finding.Finding) {})
 	require.NoError(t, err)
 	names, err := fs.Glob(os.DirFS(made), "index/*")
 	require.NoError(t, err)
@@ -83,7 +82,7 @@ func TestAKeyWithManyHitsDoesNotOpenTheLogPerHit(t *testing.T) {
 	d, opens := countOpens(t, s)
 	var looked finder.Looked
 	var got []int64
-	for r, err := range d.Find(t.Context(), finder.Filter{Topic: "TopicA", Key: "k"}, finder.Options{Looked: &looked}, func(finding.Finding) {}) {
+	for r, err := range finder.InLog(t.Context(), d, finder.Filter{Topic: "TopicA", Key: "k"}, finder.Options{Looked: &looked}, func(finding.Finding) {}) {
 		require.NoError(t, err)
 		got = append(got, r.PhysicalOffset)
 	}

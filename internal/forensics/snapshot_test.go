@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/forensics/backup"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -61,7 +62,7 @@ func TestASnapshotLeavesOutWhatIsNotWhole(t *testing.T) {
 	s.put("index/20240101000000000", indexFile([]string{"k", "l"}, []int64{0, recordSize}))
 	s.put("index/20240101000000001", x)
 	m := &memTarget{}
-	got, err := mustOpen(s).Snapshot(t.Context(), m, func(f finding.Finding) { t.Fatal(f) })
+	got, err := backup.Run(t.Context(), mustOpen(s), m, func(f finding.Finding) { t.Fatal(f) })
 	require.NoError(t, err)
 	require.Equal(t, int64(4096+recordSize), got.LogEnd)
 	require.Positive(t, got.LeftOut)
@@ -78,7 +79,7 @@ func TestASnapshotLeavesOutWhatIsNotWhole(t *testing.T) {
 	units, c := indexes(t, copied)
 	require.Equal(t, []int64{0, 1}, units)
 	require.Empty(t, c.all)
-	for f, err := range mustOpen(copied).Check(t.Context(), checker.Options{}) {
+	for f, err := range checker.Run(t.Context(), mustOpen(copied), checker.Options{}) {
 		require.NoError(t, err)
 		require.NotContains(t, []finding.Kind{finding.UnitBeyond, finding.BadIndex, finding.EntryBeyond, finding.BadUnit}, f.Kind, f)
 	}
@@ -93,7 +94,7 @@ func TestASnapshotLeavesOutTheFillersBeforeAMissingMessage(t *testing.T) {
 	s.queue("TopicA", 0, 0, 10, unit(0, recordSize), repeat, consumequeue.FillerAt(recordSize, recordSize).AppendTo(nil), next)
 	s.queue("TopicB", 0, 0, 10, consumequeue.Filler().AppendTo(nil), next)
 	m := &memTarget{}
-	_, err := mustOpen(s).Snapshot(t.Context(), m, func(f finding.Finding) { t.Fatal(f) })
+	_, err := backup.Run(t.Context(), mustOpen(s), m, func(f finding.Finding) { t.Fatal(f) })
 	require.NoError(t, err)
 	want := make([]byte, 10*consumequeue.UnitSize)
 	require.Equal(t, want, m.files["consumequeue/TopicB/0/00000000000000000000"].b)
@@ -120,7 +121,7 @@ func TestASnapshotCopiesAMissedUnitAgain(t *testing.T) {
 	s.queue("TopicA", 0, 0, 10, unit(0, recordSize), unit(recordSize, recordSize), unit(2*recordSize, recordSize))
 	for at := range 2 {
 		m := &lateUnit{at: at}
-		_, err := mustOpen(s).Snapshot(t.Context(), m, func(f finding.Finding) { t.Fatal(f) })
+		_, err := backup.Run(t.Context(), mustOpen(s), m, func(f finding.Finding) { t.Fatal(f) })
 		require.NoError(t, err)
 		require.Equal(t, s.MapFS[name].Data, m.files[name].b)
 	}
@@ -129,7 +130,7 @@ func TestASnapshotCopiesAMissedUnitAgain(t *testing.T) {
 func ExampleDir_Snapshot() {
 	s := exampleStore()
 	m := &memTarget{} // a directory: see storectl snapshot
-	got, err := mustOpen(s).Snapshot(context.Background(), m, func(finding.Finding) {})
+	got, err := backup.Run(context.Background(), mustOpen(s), m, func(finding.Finding) {})
 	fmt.Println(got.LogEnd, got.Shared, got.Copied, err)
 	// Output: 4211 1 4 <nil>
 }

@@ -18,9 +18,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -178,9 +179,9 @@ func TestToolsFindTheFloorOfAQueueWhoseUnitsACrashHasTaken(t *testing.T) {
 	require.NoError(t, errors.Join(s.Trim(t.Context(), "A", 0, 5), s.DeleteTopic(t.Context(), "B")))
 	putMixed(t, s, 1)
 	require.NoError(t, s.Sync())
-	d, err := forensics.Open(filesOf(t, disk.Image(0)))
+	d, err := read.Open(filesOf(t, disk.Image(0)))
 	require.NoError(t, err)
-	c, err := d.Catalog(t.Context(), func(f finding.Finding) { t.Error(f) })
+	c, err := removal.ReadCatalog(t.Context(), d, func(f finding.Finding) { t.Error(f) })
 	require.NoError(t, err)
 	require.Equal(t, []map[int32]int64{{0: 5}, {0: 18}}, []map[int32]int64{c.Floors("A"), c.Floors("B")})
 }
@@ -188,9 +189,9 @@ func TestToolsFindTheFloorOfAQueueWhoseUnitsACrashHasTaken(t *testing.T) {
 func TestToolsAndTheStoreFindTheSameDeliveriesOfRocketMQ(t *testing.T) {
 	dir, want := golden.UnpackMode(t, "timer-waiting-5.3.3"), -1
 	count := func(about string) {
-		d, err := forensics.Open(os.DirFS(dir))
+		d, err := read.Open(os.DirFS(dir))
 		require.NoError(t, err)
-		waiting, err := d.Waiting(t.Context())
+		waiting, err := timers.ReadWaiting(t.Context(), d)
 		require.NoError(t, err)
 		s, err := rocketstore.Open(dir, &rocketstore.Options{ReadOnly: true, Now: func() int64 { return 1 }})
 		require.NoError(t, err)
@@ -221,9 +222,9 @@ func TestATimerWaitsAgainIfDamageTakesTheDeletionOfItsTopic(t *testing.T) {
 	_, err = f.WriteAt([]byte("!"), deletion+88) // its body
 	require.NoError(t, errors.Join(err, f.Close(), fsys.Remove(catalog.CacheFile)))
 
-	d, err := forensics.Open(filesOf(t, fsys))
+	d, err := read.Open(filesOf(t, fsys))
 	require.NoError(t, err)
-	waiting, err := d.Waiting(t.Context())
+	waiting, err := timers.ReadWaiting(t.Context(), d)
 	require.NoError(t, err)
 	require.Equal(t, [2]int{3, 3}, [2]int{waiting.Timers, int(openSmall(t, fsys).Stats().Timers)})
 }

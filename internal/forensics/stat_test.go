@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -18,9 +18,9 @@ import (
 func TestStatAccountsForEveryByteOfTheLog(t *testing.T) {
 	t.Parallel()
 	for _, name := range longtest.Size(longtest.EveryNth(4, golden.Names()), golden.Names()) {
-		d, err := forensics.Open(os.DirFS(golden.Unpack(t, name)))
+		d, err := read.Open(os.DirFS(golden.Unpack(t, name)))
 		require.NoError(t, err)
-		s, err := d.Stat(t.Context(), stat.Options{}, func(finding.Finding) {})
+		s, err := stat.Run(t.Context(), d, stat.Options{}, func(finding.Finding) {})
 		require.NoError(t, err)
 		l := s.Log
 		require.Equal(t, l.Bytes, l.Records+l.Blanks+l.Damaged+l.Slack, name)
@@ -52,7 +52,7 @@ func TestStatSaysWhereTheBytesOfADamagedLogAre(t *testing.T) {
 	s.log(0, 4096, first, blank(4096, 4*recordSize))
 	s.log(4096, 4096, record(4096, "hello"))
 	d := mustOpen(s)
-	got, err := d.Stat(t.Context(), stat.Options{}, func(finding.Finding) {})
+	got, err := stat.Run(t.Context(), d, stat.Options{}, func(finding.Finding) {})
 	require.NoError(t, err)
 	end := int64(4096 + recordSize + 1)
 	require.Equal(t, stat.LogUse{
@@ -62,7 +62,7 @@ func TestStatSaysWhereTheBytesOfADamagedLogAre(t *testing.T) {
 }
 
 func ExampleDir_Stat() {
-	s, err := mustOpen(exampleStore()).Stat(context.Background(), stat.Options{}, func(finding.Finding) {})
+	s, err := stat.Run(context.Background(), mustOpen(exampleStore()), stat.Options{}, func(finding.Finding) {})
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -108,7 +108,7 @@ func TestTheSearchForTheEndOfTheLogStopsWithItsContext(t *testing.T) {
 		require.NoError(t, err)
 	}
 	var last error
-	for _, err := range d.Find(ctx, finder.Filter{}, finder.Options{MaxScan: 1}, func(finding.Finding) {}) {
+	for _, err := range finder.InLog(ctx, d, finder.Filter{}, finder.Options{MaxScan: 1}, func(finding.Finding) {}) {
 		last = err
 	}
 	require.ErrorIs(t, last, context.Canceled)

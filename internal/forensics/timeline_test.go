@@ -37,7 +37,7 @@ func tracedStore(t testing.TB) tree {
 }
 
 func TestTraceJoinsTheRecordsAndTheTraceTopic(t *testing.T) {
-	events, err := mustOpen(tracedStore(t)).Trace(t.Context(), "ID1", reasons.TraceOptions{}, func(f finding.Finding) { t.Fatal(f) })
+	events, err := reasons.Trace(t.Context(), mustOpen(tracedStore(t)), "ID1", reasons.TraceOptions{}, func(f finding.Finding) { t.Fatal(f) })
 	require.NoError(t, err)
 	var what []string
 	for _, e := range events {
@@ -45,13 +45,13 @@ func TestTraceJoinsTheRecordsAndTheTraceTopic(t *testing.T) {
 		require.Equal(t, "commitlog/00000000000000000000", e.File)
 	}
 	require.Equal(t, []string{"sent", "born", "stored", "consuming", "consumed"}, what)
-	none, err := mustOpen(tracedStore(t)).Trace(t.Context(), "ID2", reasons.TraceOptions{}, func(finding.Finding) {})
+	none, err := reasons.Trace(t.Context(), mustOpen(tracedStore(t)), "ID2", reasons.TraceOptions{}, func(finding.Finding) {})
 	require.NoError(t, err)
 	require.Empty(t, none)
 }
 
 func ExampleDir_Trace() {
-	events, err := mustOpen(exampleStore()).Trace(context.Background(), "0A00000100002A9F0000000000001000", reasons.TraceOptions{}, func(finding.Finding) {})
+	events, err := reasons.Trace(context.Background(), mustOpen(exampleStore()), "0A00000100002A9F0000000000001000", reasons.TraceOptions{}, func(finding.Finding) {})
 	for _, e := range events {
 		fmt.Println(e.What, e.Text, err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 )
@@ -15,7 +16,7 @@ import (
 func openOnes(t *testing.T, dir string) (rows int, c *collector) {
 	t.Helper()
 	c = &collector{}
-	for tx, err := range open(t, dir).Transactions(t.Context(), c.add) {
+	for tx, err := range transactions.InStateTable(t.Context(), open(t, dir), c.add) {
 		require.NoError(t, err)
 		if tx.Open() {
 			rows++

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -31,7 +32,7 @@ func TestTransactionsOfGoldenStores(t *testing.T) {
 			kinds := make(map[finding.Kind]int)
 			count := func(f finding.Finding) { kinds[f.Kind]++ }
 			n, withoutTable := 0, 0
-			for tx, err := range d.Transactions(t.Context(), count) {
+			for tx, err := range transactions.InStateTable(t.Context(), d, count) {
 				require.NoError(t, err)
 				if len(exp.StateTable()) == 0 { // the open ones come from the redo log
 					require.Equal(t, messages[tx.CommitOffset].MsgID, tx.MsgID)
@@ -69,7 +70,7 @@ func TestTransactionsOfGoldenStores(t *testing.T) {
 			}
 			clear(kinds)
 			n = 0
-			for u, err := range d.RedoUnits(t.Context(), count) {
+			for u, err := range transactions.RedoUnits(t.Context(), d, count) {
 				require.NoError(t, err)
 				require.Equal(t, exp.RedoLog()[n].PhysicalOffset, u.PhysicalOffset)
 				n++
@@ -96,7 +97,7 @@ func TestHalfTransactionsOfGoldenStores(t *testing.T) {
 		d := open(t, dir)
 		require.False(t, d.HasStateTable())
 		var got []rocketstore.OpenTransaction
-		for tx, err := range d.HalfTransactions(t.Context(), func(finding.Finding) {}) {
+		for tx, err := range transactions.OpenHalves(t.Context(), d, func(finding.Finding) {}) {
 			require.NoError(t, err)
 			require.Equal(t, "GoldenTx", tx.Topic)
 			require.Equal(t, "GoldenTxGroup", tx.Group)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -58,12 +57,12 @@ func (d refusingFS) Open(name string) (fs.File, error) {
 func TestReadingContinuesAfterAnUnlistableFolder(t *testing.T) {
 	dir := golden.Unpack(t, store49)
 	denied := []string{"consumequeue/GoldenTiny", "consumequeue/GoldenNormal/1", log1, "index/20261129203500354"}
-	whole, err := open(t, dir).Stat(t.Context(), stat.Options{}, func(finding.Finding) {})
+	whole, err := stat.Run(t.Context(), open(t, dir), stat.Options{}, func(finding.Finding) {})
 	require.NoError(t, err)
-	d, err := forensics.Open(refusingFS{os.DirFS(dir), denied})
+	d, err := read.Open(refusingFS{os.DirFS(dir), denied})
 	require.NoError(t, err)
 	var told []string
-	part, err := d.Stat(t.Context(), stat.Options{}, func(f finding.Finding) {
+	part, err := stat.Run(t.Context(), d, stat.Options{}, func(f finding.Finding) {
 		if f.Kind == finding.Unreadable {
 			told = append(told, f.File)
 		}
@@ -96,7 +95,7 @@ func TestReadingContinuesAfterAnUnlistableFolder(t *testing.T) {
 func TestExtensionsContinueAfterAnUnlistableFolder(t *testing.T) {
 	dir := golden.Unpack(t, storeExt)
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "consumequeue_ext", "A", "0"), 0o755))
-	d, err := forensics.Open(refusingFS{os.DirFS(dir), []string{"consumequeue_ext/A"}})
+	d, err := read.Open(refusingFS{os.DirFS(dir), []string{"consumequeue_ext/A"}})
 	require.NoError(t, err)
 	units, failed := 0, 0
 	for _, err := range d.Extensions(t.Context(), read.QueueFilter{}, func(finding.Finding) {}) {
@@ -123,11 +122,11 @@ func TestCheckReportsAnUnreadableFileOnce(t *testing.T) {
 		dir := golden.Unpack(t, store)
 		for _, name := range names {
 			t.Run(name, func(t *testing.T) {
-				d, err := forensics.Open(deniedFS{os.DirFS(dir), name})
+				d, err := read.Open(deniedFS{os.DirFS(dir), name})
 				require.NoError(t, err)
 				var stats checker.Stats
 				told := make(map[string]int)
-				for f, err := range d.Check(t.Context(), checker.Options{Stats: &stats}) {
+				for f, err := range checker.Run(t.Context(), d, checker.Options{Stats: &stats}) {
 					if err != nil {
 						told[err.Error()]++
 						require.ErrorContains(t, err, name)

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	reasons "github.com/rocketstore/rocketstore/internal/forensics/why"
@@ -24,9 +23,9 @@ import (
 // why follows a message of a directory.
 func why(t *testing.T, dir string, q reasons.Request) *reasons.Result {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	w, err := d.Why(t.Context(), q, func(finding.Finding) {})
+	w, err := reasons.Run(t.Context(), d, q, func(finding.Finding) {})
 	require.NoError(t, err)
 	return w
 }
@@ -89,7 +88,7 @@ func TestWhySaysSomethingOfEveryRecord(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/abort-torn", "rocketmq-4.9.7/ext", "rocketmq-5.3.3/batchcq", "rocketmq-5.3.3/timer"} {
 		dir := golden.Unpack(t, name)
 		before := golden.Snapshot(t, dir)
-		d, err := forensics.Open(os.DirFS(dir))
+		d, err := read.Open(os.DirFS(dir))
 		require.NoError(t, err)
 		n := 0
 		for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
@@ -107,7 +106,7 @@ func TestWhySaysSomethingOfEveryRecord(t *testing.T) {
 }
 
 func ExampleDir_Why() {
-	w, err := mustOpen(exampleStore()).Why(context.Background(), reasons.Request{ID: "0A00000100002A9F0000000000001000"}, func(finding.Finding) {})
+	w, err := reasons.Run(context.Background(), mustOpen(exampleStore()), reasons.Request{ID: "0A00000100002A9F0000000000001000"}, func(finding.Finding) {})
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -127,7 +126,7 @@ func TestAnOpMessageEndsOnlyTheHalfMessageThatItNames(t *testing.T) {
 	for body, want := range map[string]reasons.StepState{"0": reasons.StepBroken, "1": reasons.StepWaiting, "-1": reasons.StepWaiting} {
 		s := newTree()
 		s.log(0, 4096, half, inTopic(names.OpTopic, record(int64(len(half)), body, "TAGS", "d")))
-		w, err := openFS(t, s).Why(t.Context(), reasons.Request{Topic: names.HalfTopic}, func(finding.Finding) {})
+		w, err := reasons.Run(t.Context(), openFS(t, s), reasons.Request{Topic: names.HalfTopic}, func(finding.Finding) {})
 		require.NoError(t, err)
 		require.Equal(t, want, w.Steps[w.Break].State, body)
 	}
@@ -143,7 +142,7 @@ func TestWhyFindsTheCommitOfAHalfMessageWithoutAKey(t *testing.T) {
 	commit.SysFlag, commit.BornTimestamp = message.FlagCommit, half.BornTimestamp
 	s := newTree()
 	s.log(0, 4096, first, commit.AppendTo(nil))
-	w, err := openFS(t, s).Why(t.Context(), reasons.Request{Topic: names.HalfTopic}, func(finding.Finding) {})
+	w, err := reasons.Run(t.Context(), openFS(t, s), reasons.Request{Topic: names.HalfTopic}, func(finding.Finding) {})
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(w.Steps), "committed: ")
 }
@@ -163,7 +162,7 @@ func TestWhyFindsTheRollbackOfALaterCopyWithoutAKey(t *testing.T) {
 	add(names.OpTopic, 0, "1", "TAGS", "d")
 	s := newTree()
 	s.log(0, 4096, log...)
-	w, err := openFS(t, s).Why(t.Context(), reasons.Request{Topic: names.HalfTopic}, func(finding.Finding) {})
+	w, err := reasons.Run(t.Context(), openFS(t, s), reasons.Request{Topic: names.HalfTopic}, func(finding.Finding) {})
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(w.Steps), "rolled back")
 }

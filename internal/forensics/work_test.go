@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	finder "github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -30,9 +29,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-func openFS(tb testing.TB, fsys fs.FS) *forensics.Dir {
+func openFS(tb testing.TB, fsys fs.FS) *read.Dir {
 	tb.Helper()
-	d, err := forensics.Open(fsys)
+	d, err := read.Open(fsys)
 	require.NoError(tb, err)
 	return d
 }
@@ -142,7 +141,7 @@ func zipped(tb testing.TB, fsys fs.FS) fs.FS {
 	z := zip.NewWriter(&b)
 	require.NoError(tb, z.AddFS(fsys))
 	require.NoError(tb, z.Close())
-	archive, err := forensics.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
+	archive, err := read.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
 	require.NoError(tb, err)
 	return archive
 }
@@ -150,7 +149,7 @@ func zipped(tb testing.TB, fsys fs.FS) fs.FS {
 func countHot(tb testing.TB, fsys fs.FS) (hits int) {
 	tb.Helper()
 	var looked finder.Looked
-	for _, err := range openFS(tb, fsys).Find(tb.Context(), finder.Filter{Topic: "Topic0", Key: "hot"}, finder.Options{Looked: &looked}, func(finding.Finding) {}) {
+	for _, err := range finder.InLog(tb.Context(), openFS(tb, fsys), finder.Filter{Topic: "Topic0", Key: "hot"}, finder.Options{Looked: &looked}, func(finding.Finding) {}) {
 		require.NoError(tb, err)
 		hits++
 	}
@@ -172,7 +171,7 @@ func TestWhyIgnoresOtherTopics(t *testing.T) {
 	require.NoError(t, os.CopyFS(dir, keyedStore(t, 20, 200, 1000)))
 	work := func() (lookups, reads int) {
 		m := newMeter(os.DirFS(dir))
-		why, err := openFS(t, m).Why(t.Context(), reasons.Request{Topic: "Topic7"}, func(finding.Finding) {})
+		why, err := reasons.Run(t.Context(), openFS(t, m), reasons.Request{Topic: "Topic7"}, func(finding.Finding) {})
 		require.NoError(t, err)
 		require.Equal(t, "group offset", why.Steps[why.Break].What)
 		return m.lookups.under("consumequeue"), m.reads.under("index")
@@ -205,7 +204,7 @@ func TestAKeyLookupDoesNotDecompressAFilePerJump(t *testing.T) {
 func TestARebuildWithFewDescriptorsDoesNotOpenAFilePerRecord(t *testing.T) {
 	s, _ := queuedStore(t, 200, 50)
 	to := faultfs.LimitFiles(memfs.New(), 128)
-	made, err := mustOpen(s).Rebuild(t.Context(), to, rebuild.Options{Queues: true}, func(finding.Finding) {})
+	made, err := rebuild.Run(t.Context(), mustOpen(s), to, rebuild.Options{Queues: true}, func(finding.Finding) {})
 	require.NoError(t, err)
 	require.EqualValues(t, 10_000, made.Units)
 	require.Less(t, int(to.Opened.Load()), 2000)
@@ -217,14 +216,14 @@ func BenchmarkManyQueues(b *testing.B) {
 		d := openFS(b, generate(b, largestore.Spec{Queues: queues, DenseBytes: 136e6}))
 		b.Run(fmt.Sprintf("verb=check/queues=%d", queues), func(b *testing.B) {
 			for b.Loop() {
-				for f, err := range d.Check(b.Context(), checker.Options{}) {
+				for f, err := range checker.Run(b.Context(), d, checker.Options{}) {
 					b.Fatal(f, err)
 				}
 			}
 		})
 		b.Run(fmt.Sprintf("verb=why/queues=%d", queues), func(b *testing.B) {
 			for b.Loop() {
-				_, err := d.Why(b.Context(), reasons.Request{Topic: "Topic7"}, func(finding.Finding) {})
+				_, err := reasons.Run(b.Context(), d, reasons.Request{Topic: "Topic7"}, func(finding.Finding) {})
 				require.NoError(b, err)
 			}
 		})
@@ -232,7 +231,7 @@ func BenchmarkManyQueues(b *testing.B) {
 			for b.Loop() {
 				to, err := mappedfile.OpenDir(b.TempDir(), nil)
 				require.NoError(b, err)
-				_, err = d.Rebuild(b.Context(), to, rebuild.Options{Queues: true}, func(finding.Finding) {})
+				_, err = rebuild.Run(b.Context(), d, to, rebuild.Options{Queues: true}, func(finding.Finding) {})
 				require.NoError(b, err)
 				require.NoError(b, to.(io.Closer).Close())
 			}

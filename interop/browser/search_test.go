@@ -16,7 +16,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
 	"github.com/rocketstore/rocketstore/report"
 )
@@ -94,7 +94,7 @@ func checkStop(t tab, dir string) {
 			return
 		}
 		disk := &slowDisk{FS: os.DirFS(dir), request: r}
-		if d, err := forensics.Open(disk); err == nil {
+		if d, err := inspect.Open(disk); err == nil {
 			if slow, err := report.NewServer(d, "the store"); err == nil {
 				r.URL.Path = slow.Path() + "messages"
 				slow.ServeHTTP(w, r)

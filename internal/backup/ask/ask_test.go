@@ -15,12 +15,10 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/backup/ask"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
-	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -84,7 +82,7 @@ func backedUp(tb testing.TB, segments, size int64) *buckettest.Bucket {
 	return b
 }
 
-func open(tb testing.TB, b *buckettest.Bucket) *forensics.Dir {
+func open(tb testing.TB, b *buckettest.Bucket) *read.Dir {
 	tb.Helper()
 	listing, err := history.List(tb.Context(), b, nil)
 	require.NoError(tb, err)
@@ -92,18 +90,18 @@ func open(tb testing.TB, b *buckettest.Bucket) *forensics.Dir {
 	require.NoError(tb, err)
 	log, err := ask.Open(tb.Context(), h)
 	require.NoError(tb, err)
-	d, err := forensics.Open(log)
+	d, err := read.Open(log)
 	require.NoError(tb, err)
 	return d
 }
 
 // matches returns the number and the bytes of the records that match, and the last error.
-func matches(tb testing.TB, d *forensics.Dir, f find.Filter) (n, size int, failed error) {
+func matches(tb testing.TB, d *read.Dir, f find.Filter) (n, size int, failed error) {
 	tb.Helper()
-	for r, err := range pushdown.Narrow(d, f).Log(tb.Context(), read.LogRange{}, func(f finding.Finding) { tb.Error(f) }) {
+	for r, err := range find.Narrow(d, &f).Log(tb.Context(), read.LogRange{}, func(f finding.Finding) { tb.Error(f) }) {
 		if err != nil {
 			failed = err
-		} else if d.Match(&f, &r) {
+		} else if find.Match(d, &f, &r) {
 			n, size = n+1, size+int(r.Size)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Log shows a whole history as a store directory for inspect.Open, and implements [pushdown.Log]. It is not safe for concurrent use.
+// Log shows a whole history as a store directory for read.Open, and implements [pushdown.Log]. It is not safe for concurrent use.
 type Log struct {
 	fs.FS
 

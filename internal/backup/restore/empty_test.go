@@ -14,7 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -218,7 +218,7 @@ func TestAnInterruptedRestoreIsNeverServedAndContinues(t *testing.T) {
 			_, err = rocketstore.Open(dir, o)
 			require.ErrorContains(t, err, "did not finish")
 		}
-		_, err = forensics.Open(os.DirFS(dir))
+		_, err = read.Open(os.DirFS(dir))
 		require.ErrorContains(t, err, "did not finish")
 		_, err = rocketstore.Open(dir, (&site{bucket: buckettest.New()}).restoring())
 		require.ErrorContains(t, err, "has no backup")

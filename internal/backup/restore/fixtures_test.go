@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -120,7 +120,7 @@ func served(t *testing.T, dir string, logs []string) (facts []string, _ error) {
 	add(s.Dialect().Name, end, s.Stats().Timers, s.Stats().Jobs, (*assembly.Store)(s).DelayOffsets(), values, err)
 	add((*assembly.Store)(s).ConsumerOffsets())
 	require.NoError(t, s.Close(t.Context()))
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	for item, err := range pending.List(t.Context(), d, pending.Query{}, func(finding.Finding) {}) {
 		add(item.Kind, item.Group, item.PhysicalOffset, max(0, item.Due-item.Record.StoreTimestamp)/1000, err)

@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
@@ -271,7 +270,7 @@ func TestTheFSOfAPointIsAStoreDirectory(t *testing.T) {
 		fsys, err := s.backup.FS(s.ctx, backup.Point{Until: moment})
 		require.NoError(t, err)
 		require.NoError(t, fstest.TestFS(fsys, "config/rocketstore.json", "commitlog/00000000000000008192"))
-		d, err := forensics.Open(fsys)
+		d, err := read.Open(fsys)
 		require.NoError(t, err)
 		var letters []byte
 		for r, err := range d.Log(s.ctx, read.LogRange{}, func(f finding.Finding) { t.Error(f) }) {

@@ -4,8 +4,9 @@ import (
 	"context"
 	"io"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -19,9 +20,9 @@ func (r *restorer) completeTimers(ctx context.Context, waiting bool) error {
 	if err != nil || !rebuild && !waiting {
 		return err
 	}
-	d, err := forensics.Open(readfs.Of(r.to))
+	d, err := read.Open(readfs.Of(r.to))
 	if err == nil && rebuild {
-		_, err = d.RebuildTimers(ctx, r.to, func(f finding.Finding) { r.warnf("%s: %s", f.File, f.Text) })
+		_, err = timers.Rebuild(ctx, d, r.to, func(f finding.Finding) { r.warnf("%s: %s", f.File, f.Text) })
 	}
 	if err != nil || !waiting {
 		return err

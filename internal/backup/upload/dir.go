@@ -12,8 +12,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
@@ -29,7 +31,7 @@ type Dir struct {
 	Path      string // may be empty
 	TieredDir string
 
-	dir    *forensics.Dir // of the current round, as view is
+	dir    *read.Dir // of the current round, as view is
 	view   *snapshot.View
 	shown  ownfile.Marker // see identify
 	rested time.Time      // until then, shown will do
@@ -48,9 +50,9 @@ func OpenDir(path string, logDirs []string, tieredDir string) (*Dir, error) {
 		for _, dir := range slices.Concat(log.Dirs, log.ReadOnly) {
 			logs = append(logs, os.DirFS(dir))
 		}
-		d.Files = forensics.WithLog(d.Files, logs...)
+		d.Files = storefs.WithLog(d.Files, logs...)
 	}
-	if _, err := forensics.Open(d.Files); err != nil {
+	if _, err := read.Open(d.Files); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return d, nil
@@ -78,9 +80,9 @@ func (d *Dir) SaveIdentity(offsite.Identity) error { return nil }
 
 // Look implements offsite.Store.
 func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ ownfile.Marker, err error) {
-	if d.dir, err = forensics.Open(d.Files); err == nil {
+	if d.dir, err = read.Open(d.Files); err == nil {
 		d.dir.TieredDir = d.TieredDir
-		d.view, err = snapshot.ViewOf(d.dir)
+		d.view, err = backup.View(d.dir)
 	}
 	if err == nil {
 		err = d.checkSupported(ctx)

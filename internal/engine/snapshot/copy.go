@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Result summarizes a snapshot; see inspect.Snapshot.
+// Result summarizes a snapshot. LeftOut counts the non-zero bytes after the last record: a write in progress or a torn record.
 type Result struct {
 	LogEnd, Bytes, LeftOut int64
 	Shared, Copied         int

@@ -1,4 +1,4 @@
-// Package snapshot copies a store while a broker writes to it, for Store.Snapshot, package inspect and continuous backups.
+// Package snapshot copies a store while a broker writes to it, for Store.Snapshot, the verb snapshot and continuous backups.
 //
 // The copy looks like the store after a crash, because the files are read in this order:
 //

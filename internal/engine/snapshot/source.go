@@ -77,17 +77,24 @@ func (f *File) isZero() bool {
 	return err == nil && at >= f.Size
 }
 
-// Target receives a snapshot. inspect.SnapshotTarget describes its methods.
+// Target is the directory that receives a snapshot. Names are relative to the store directory.
 type Target interface {
+	// Share clones or hard-links a file of the store. If it returns errors.ErrUnsupported, the file is copied.
 	Share(name string) error
+	// Create creates a zero-filled file and its parent folders.
 	Create(name string, size int64) (TargetFile, error)
+	// Open opens a file that was created.
 	Open(name string) (TargetFile, error)
+	// Mkdir creates an empty folder.
 	Mkdir(name string) error
 }
 
-// Keeper is a [Target] with the copies of an interrupted snapshot; see inspect.ResumableTarget.
+// Keeper is a [Target] that keeps the copies of an interrupted snapshot. A version is an opaque text that
+// changes with the store's file. The target must discard earlier copies that the snapshot does not reuse.
 type Keeper interface {
+	// Reuse reports whether the target has a complete copy of this version, which then belongs to the snapshot.
 	Reuse(name, version string) bool
+	// Copied announces that a copy is complete and will not be changed.
 	Copied(name, version string) error
 }
 

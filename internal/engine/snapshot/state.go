@@ -80,11 +80,3 @@ type View struct {
 	// Expired returns the next offsets of the queues that have no message at or after a physical offset.
 	Expired func(ctx context.Context, logStart int64) (*ends.Table, error)
 }
-
-// Hook is embedded in inspect.Dir, whose API then need not name a View.
-type Hook func() (*View, error)
-
-func (h Hook) view() Hook { return h }
-
-// ViewOf returns the view of an *inspect.Dir.
-func ViewOf(dir interface{ view() Hook }) (*View, error) { return dir.view()() }

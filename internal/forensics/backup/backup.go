@@ -21,28 +21,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Target is the directory that receives a snapshot. Names are relative to the store directory.
-type Target interface {
-	// Share clones or hard-links a file of the store. If it returns errors.ErrUnsupported, the file is copied.
-	Share(name string) error
-	// Create creates a zero-filled file and its parent folders.
-	Create(name string, size int64) (snapshot.TargetFile, error)
-	// Open opens a file that was created.
-	Open(name string) (snapshot.TargetFile, error)
-	// Mkdir creates an empty folder.
-	Mkdir(name string) error
-}
-
-// ResumableTarget is a [Target] that keeps the copies of an interrupted snapshot. A version is an opaque text that
-// changes with the store's file. The target must discard earlier copies that the snapshot does not reuse.
-type ResumableTarget interface {
-	Target
-	// Reuse reports whether the target has a complete copy of this version, which then belongs to the snapshot.
-	Reuse(name, version string) bool
-	// Copied announces that a copy is complete and will not be changed.
-	Copied(name, version string) error
-}
-
 // Result summarizes a finished snapshot.
 type Result struct {
 	At     int64 `json:"at"`     // start of the snapshot in ms
@@ -55,9 +33,14 @@ type Result struct {
 	LeftOut int64 `json:"leftOut"`
 }
 
-// Run backs up a store, even while a broker writes to it.
-// See inspect.Dir.Snapshot for the details.
-func Run(ctx context.Context, d *read.Dir, to Target, report func(finding.Finding)) (*Result, error) {
+// Run backs up a store, even while a broker writes to it. The target chooses the modes of its files, which may hold passwords.
+//
+// It copies the derived files first and the log last,
+// so nothing in the backup points past its log. Opening the backup dispatches the remaining records. Full segments
+// are shared if possible, and other files are copied sparsely. Incomplete writes and the lock file are omitted.
+// Missing and truncated segments of the log are reported; the backup is still made. The same holds for tiered
+// storage that is not found. Otherwise the backup gets a copy of it.
+func Run(ctx context.Context, d *read.Dir, to snapshot.Target, report func(finding.Finding)) (*Result, error) {
 	s, err := newSource(d, report)
 	if err != nil {
 		return nil, err

@@ -51,8 +51,12 @@ const defaultMaxRecord = 16 << 20
 // carveWindow is the size of one read in bytes.
 const carveWindow = 1 << 20
 
-// Records searches size bytes of any file for records, such as a damaged segment or a disk image.
-// See inspect.Carve for the details.
+// Records searches size bytes of any file for records, such as a damaged segment or a disk image. It accepts a record
+// at any position if its magic number, lengths and CRC are valid. PhysicalOffset holds the record's original
+// position. Records reads at most about four times the file's size for candidates that fail, so its time is linear for
+// any input.
+//
+// It needs memory for a 1 MiB window and one record.
 func Records(ctx context.Context, name string, r io.ReaderAt, size int64, o Options) iter.Seq2[Carved, error] {
 	return func(yield func(Carved, error) bool) {
 		if o.MaxRecord <= 0 {

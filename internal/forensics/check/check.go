@@ -72,8 +72,19 @@ func (s *Stats) lagSeverity() finding.Severity {
 	return finding.Info
 }
 
-// Run compares the whole directory with the commit log, in one pass over the log.
-// See inspect.Dir.Check for the details.
+// Run compares the whole directory with the commit log, in one pass over the log. It covers consume queues, batch
+// queues, extensions, the index, the checkpoint, the files under config, and the 3.1 state table and redo log. It
+// continues past damage. If the abort file exists, the normal traces of a killed or running broker have severity
+// info.
+//
+// Compaction logs and tiered storage are read whole. For those, their messages in the commit log are read a second time.
+//
+// A broker may write to the store meanwhile: Run reads the log again before it reports a pointer past its end.
+//
+// An error means that something could not be read. The check continues unless ctx has ended.
+//
+// Memory does not grow with the log. Run needs about 1 KiB per queue, up to 64 MiB of read buffers, 4 bytes per
+// slot of one index file (20 MiB by default), and one byte per state table record.
 func Run(ctx context.Context, d *read.Dir, o Options) iter.Seq2[finding.Finding, error] {
 	return func(yield func(finding.Finding, error) bool) {
 		if o.Stats == nil {

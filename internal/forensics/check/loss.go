@@ -11,7 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Loss counts the messages that consumers do not get. See inspect.Loss for the details.
+// Loss counts the messages that consumers do not get. Removed messages do not count, nor do those that the next opening gives
+// their units after a crash.
 type Loss struct {
 	Topics []TopicLoss `json:"topics,omitempty"`
 	Groups []GroupLoss `json:"groups,omitempty"`

@@ -21,15 +21,17 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// The kinds that [Run] reports. Package inspect describes each.
+// The kinds that [Run] reports.
 const (
 	// OnlyHere: an item is missing from the second store. File and Offset refer to the first store.
 	OnlyHere finding.Kind = "only in the first"
 	// OnlyThere: an item is missing from the first store. File and Offset refer to the second store.
 	OnlyThere finding.Kind = "only in the second"
 	// Differs: an item has different content in the two stores. File and Offset refer to the first store.
-	Differs           finding.Kind = "different"
-	ConfigDiffers     finding.Kind = "config differs"
+	Differs finding.Kind = "different"
+	// ConfigDiffers: a config file has different values in the two stores.
+	ConfigDiffers finding.Kind = "config differs"
+	// CheckpointDiffers: the checkpoints hold different times.
 	CheckpointDiffers finding.Kind = "checkpoint differs"
 )
 
@@ -73,8 +75,15 @@ const diffBuckets = 1 << 16
 // maxDiffItems limits the items that the second pass keeps per store.
 const maxDiffItems = 1 << 20
 
-// Run compares the content of two stores.
-// See inspect.Diff for the details.
+// Run compares the content of two stores. It reports the differences and any damage in either log.
+//
+// Messages are matched by queue and queue offset; their physical offset, store time and hosts are ignored. Queue units,
+// index entries, state records and redo units are compared if both stores have them. Their physical offsets count too,
+// unless the two logs hold the messages at different positions. Config files and the checkpoint are compared by value.
+// Differences in consumer progress and the checkpoint have severity info, because they change constantly.
+//
+// Run compares fingerprints first, and single items only where those differ. It needs a few hundred bytes per queue
+// and per such item, for up to 1048576 items.
 func Run(ctx context.Context, a, b *read.Dir, o Options, report func(finding.Finding)) (*Result, error) {
 	switch {
 	case o.Max == 0:

@@ -41,9 +41,11 @@ func (p ArchiveProgress) Pass(r *read.LogRecord) {
 	}
 }
 
-// WithArchived adds the messages of compaction logs and tiered storage to records from [read.Dir.Log] or a search such as
-// [InLog].
-// See inspect.Dir.WithArchived for the details.
+// WithArchived adds the messages of compaction logs and tiered storage to records from [read.Dir.Log] or a search such as [InLog].
+// Each message appears once, and each queue is in order. Messages that are older than the log come first. The log's copy is
+// preferred unless it is damaged. [read.Dir.Archives] names what is not read.
+//
+// An error means that something could not be read. The caller may continue.
 func WithArchived(ctx context.Context, d *read.Dir, walk iter.Seq2[read.LogRecord, error], o ArchiveOptions, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
 	return func(yield func(read.LogRecord, error) bool) {
 		set := d.Archives()

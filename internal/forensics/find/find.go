@@ -60,8 +60,11 @@ type Options struct {
 	homeTopic string // optional; limits an index lookup to this topic and those that hold copies of its messages
 }
 
-// InLog yields the records that match f, in log order.
-// See inspect.Dir.Find for the details.
+// InLog yields the records that match f, in log order. It first tries the physical offset inside an offset message
+// id. Then it looks up the key, unique key or id in the index, for f.Topic or for every topic with queues. If
+// neither finds a record, it scans the last o.MaxScan bytes of the log.
+//
+// An error means that something could not be read. The caller may continue.
 func InLog(ctx context.Context, d *read.Dir, f Filter, o Options, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
 	return func(yield func(read.LogRecord, error) bool) {
 		newSearch(d, &f, o, report, yield).run(func(s *search) error {

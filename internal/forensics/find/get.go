@@ -12,8 +12,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 )
 
-// ByKey yields the records of a topic that have a key, either in KEYS or as the unique key.
-// See inspect.Dir.ByKey for the details.
+// ByKey yields the records of a topic that have a key, either in KEYS or as the unique key. It uses the index and
+// filters out hash collisions. If the index has no hit, it scans the whole log. Records come in log order, and
+// damage is reported.
+//
+// An error means that something could not be read. The caller may continue.
 func ByKey(ctx context.Context, d *read.Dir, topic, key string, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
 	return InLog(ctx, d, Filter{Topic: topic, Key: key}, Options{}, report)
 }
@@ -52,7 +55,9 @@ func ByPlace(ctx context.Context, d *read.Dir, topic string, queueID int32, queu
 // readWhole is the length in bytes up to which FromTime reads a whole log. That finds every record, whatever the clock did.
 const readWhole = 64 << 20
 
-// FromTime yields the records that match f and were stored at or after ms. See inspect.Dir.FromTime for the details.
+// FromTime yields the records that match f and were stored at or after ms. In a long log it skips the segments before
+// that time, going by their first records. It reads the whole log if those show a wrong clock. A record that is dated in the
+// future counts with the time of the next one that is not.
 func FromTime(ctx context.Context, d *read.Dir, ms int64, f Filter, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
 	return func(yield func(read.LogRecord, error) bool) {
 		from, err := segmentBefore(d, ms, report)

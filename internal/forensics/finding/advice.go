@@ -12,18 +12,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
 )
 
-// Advice returns what a finding of kind k means for the store's users, and what to do about it. Commands stand in double quotes,
-// with DIR for the store, NEW for a new directory, and FILE OFFSET for the place of the finding.
-func (k Kind) Advice() (means, todo string) {
-	r := remedyByKind[k]
-	return r.Reason, r.TextFor(remedy.Store{})
-}
-
-// Advice is like [Kind.Advice] but also considers the file and, for a finding of a check, the state of the store. A [Summary]
-// puts the advice of several findings in order.
-func (f Finding) Advice() (means, todo string) {
+// Advice returns what a finding means and what to do, with the paths of a store. It considers the file and, for a finding of a
+// check, the state of the store. A [Summary] puts the advice of several findings in order.
+func (f Finding) Advice(store remedy.Store) (means, todo string) {
 	r := f.remedy()
-	return r.Reason, r.TextFor(remedy.Store{})
+	return r.Reason, r.TextFor(store)
 }
 
 // Circumstances holds what the remedy of a finding depends on, besides its kind and file. Only a check sets it.

@@ -25,26 +25,44 @@ const (
 // Kind classifies a finding. Its values are stable, so scripts may compare them.
 type Kind string
 
-// The kinds that any reading method may report. Package inspect describes each.
+// The kinds that any reading method may report.
 const (
-	ForeignFile  Kind = mappedfile.ForeignFile
+	// ForeignFile: a name or file type that does not belong in its folder. The file is skipped.
+	ForeignFile Kind = mappedfile.ForeignFile
+	// EmptySegment: the last segment is empty, left by a crash between creating and sizing it.
 	EmptySegment Kind = mappedfile.EmptySegment
+	// ShortSegment: the last file is shorter than the others.
 	ShortSegment Kind = mappedfile.ShortSegment
-	WrongSize    Kind = "wrong file size"
-	Gap          Kind = mappedfile.Gap
-	Overlap      Kind = "overlap"
-	BadMagic     Kind = "wrong magic"
-	BadSize      Kind = "lengths do not add up"
-	BadPlace     Kind = "record at another place than it says"
-	BadCRC       Kind = "wrong CRC"
-	BadBlank     Kind = "blank of another length than what is left"
-	Zeros        Kind = "zeros with data behind them"
-	BadUnit      Kind = "impossible queue unit"
-	BadIndex     Kind = "damaged index file"
-	BadFile      Kind = "damaged file"
-	NotRead      Kind = "not read"
-	More         Kind = "more findings"
-	Unreadable   Kind = "unreadable"
+	// WrongSize: a file's length or name does not fit the size of the other files.
+	WrongSize Kind = "wrong file size"
+	// Gap: files are missing between two others; From and To bound what is missing.
+	Gap Kind = mappedfile.Gap
+	// Overlap: a file starts before the end of the one before it.
+	Overlap Kind = "overlap"
+	// BadMagic: the magic number is missing where a record should start.
+	BadMagic Kind = "wrong magic"
+	// BadSize: the lengths in a record do not add up, or reach beyond the file.
+	BadSize Kind = "lengths do not add up"
+	// BadPlace: a complete record states a physical offset other than its position. It is usually stale data.
+	BadPlace Kind = "record at another place than it says"
+	// BadCRC: a record does not match its body CRC or its CRC property.
+	BadCRC Kind = "wrong CRC"
+	// BadBlank: the blank that ends a segment states a length other than the rest of the file.
+	BadBlank Kind = "blank of another length than what is left"
+	// Zeros: zeros instead of a record or unit, followed by more data.
+	Zeros Kind = "zeros with data behind them"
+	// BadUnit: a queue unit with impossible values.
+	BadUnit Kind = "impossible queue unit"
+	// BadIndex: an index file whose header, slots or chains contradict one another.
+	BadIndex Kind = "damaged index file"
+	// BadFile: any other store file with invalid content.
+	BadFile Kind = "damaged file"
+	// NotRead: data of a kind that is recognised but not read.
+	NotRead Kind = "not read"
+	// More: there are further findings that were not kept.
+	More Kind = "more findings"
+	// Unreadable: reading failed, or the file disappeared.
+	Unreadable Kind = "unreadable"
 )
 
 // Finding describes one problem in a store.

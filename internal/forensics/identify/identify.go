@@ -102,8 +102,8 @@ type TransactionSummary struct {
 	RedoUnits int64 `json:"redoUnits"`
 }
 
-// Run reads the commit log, the queues and the index headers, and summarizes them. Damage and read errors
-// become findings in the result. Run fails only if ctx ends or the directory cannot be listed.
+// Run reports which line of RocketMQ wrote the store, how it stopped and what its files hold. It reads the commit log, the queues and
+// the index headers. Damage and read errors become findings in the result. Run fails only if ctx ends or the directory cannot be listed.
 func Run(ctx context.Context, d *read.Dir) (*Identity, error) {
 	s := &survey{dir: d, id: &Identity{Recognised: []read.Recognised{}, Other: []string{}, Findings: []finding.Finding{}}, queues: make(map[string]map[int32]*QueueSummary), seen: make(map[finding.Finding]bool)}
 	if err := finding.RunSteps(ctx, s.root, s.log, s.units, s.removals, s.index, s.transactions, s.line); err != nil {

@@ -36,8 +36,10 @@ type File struct {
 	windowStart int32  // number of the first of them
 }
 
-// All yields the index files in name order, which is time order.
-// See inspect.Dir.IndexFiles for the details.
+// All yields the index files in name order, which is time order. It reports damage, and still yields a
+// damaged file if its header is readable. It infers the number of slots from the file's chains.
+//
+// An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func All(ctx context.Context, t storefs.Tree, report func(finding.Finding)) iter.Seq2[*File, error] {
 	return func(yield func(*File, error) bool) {
 		names, err := List(t, report)

@@ -15,8 +15,9 @@ import (
 // ErrBody means that a compressed body could not be decompressed.
 var ErrBody = errors.New("the compressed body cannot be unpacked")
 
-// PlainBody returns a record's body as the producer supplied it.
-// See inspect.PlainBody for the details.
+// PlainBody returns a record's body as the producer supplied it. It decompresses zlib, gzip, lz4 and zstd, and returns an
+// uncompressed body without copying. A result above [MaxPlainBody] is an error. All errors match [ErrBody]. Zstd
+// needs up to 32 MiB of extra memory.
 func PlainBody(r *commitlog.Record) ([]byte, error) {
 	kind := r.SysFlag.Compression()
 	if kind == "" {

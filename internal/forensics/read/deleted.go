@@ -29,7 +29,8 @@ type topicHeads struct {
 	first int64           // the lowest of them
 }
 
-// Deleted returns the deleted topics as the next opening sees them. It reports a damaged file.
+// Deleted returns the topics that RocketMQ has deleted, as the next opening sees them. Such a deletion is not in the catalog, and
+// the records stay readable by id and key. It reports a damaged file. The result is not safe for concurrent use.
 func (d *Dir) Deleted(report func(finding.Finding)) *Deleted {
 	rules, err := derive.ReadDeletions(d.Mapped())
 	if f, damaged := finding.OfCorruption(err, finding.BadFile); damaged {

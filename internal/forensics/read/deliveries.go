@@ -27,8 +27,9 @@ func (d *Dir) Unsettled(ctx context.Context) (int64, error) {
 	return next.Unsettled(end, size), err
 }
 
-// ApplyDeliveries brings the progress of the delay levels up to date like opening does.
-// See inspect.Dir.ApplyDeliveries for the details.
+// ApplyDeliveries brings saved, as loaded from the store's file, up to date like opening does: after a crash, the log has
+// deliveries that the file lacks. The returned function reports whether a record is in the schedule topic and does not wait.
+// The deletion of its topic does not finish a delayed message; see removal.Catalog for that.
 func (d *Dir) ApplyDeliveries(ctx context.Context, saved *config.DelayOffsets) (finished func(*commitlog.Record) bool, err error) {
 	from, err := d.Unsettled(ctx)
 	if err != nil {

@@ -26,8 +26,10 @@ var ErrNoStore = errors.New("not a store directory: none of commitlog, consumequ
 
 // Dir is a read-only view of a store directory. It keeps no file open between calls.
 type Dir struct {
-	Store     remedy.Store // the paths to use in advice
-	TieredDir string       // the folder of tiered storage, if that lies outside the store
+	// Store, if set, puts real paths into the advice in the text of findings and in reports. Set it before the first call.
+	Store remedy.Store
+	// TieredDir is the broker's tieredStoreFilePath, if that lies outside the store. Set it before the first call.
+	TieredDir string
 
 	storefs.Tree
 

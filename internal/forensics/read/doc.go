@@ -4,7 +4,4 @@
 // There are three ways into the log. [Dir.Log] and its variants walk it and continue after damage. A [RecordReader] reads by
 // physical offset. A [LogFile] scans one segment and leaves damage to its caller. A [Dir] is safe for concurrent use;
 // readers are not.
-//
-// Package inspect has aliases of [LogRecord] and other results, so their exported methods are public. What only the jobs
-// need of those types is a function here, such as [PlaceOf].
 package read

@@ -17,7 +17,7 @@ import (
 // Outlook tells where the queues continue after the next opening. It applies [ends.Evidence] to a directory, so a check, the lag
 // and why agree with opening.
 //
-// Opening learns of damage from recovery, which inspect does not run. After a clean stop recovery mends only the log's end, so
+// Opening learns of damage from recovery, which forensics does not run. After a clean stop recovery mends only the log's end, so
 // Outlook reads that end itself. It does so only if a group is past the end. It misses other signs of a loss, such as units
 // past a sound end of the log: opening then moves the queue instead of the group.
 type Outlook struct {

@@ -8,8 +8,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// HasStateTable reports whether the store keeps transactions the 3.1 way, even if the files are missing.
-// See inspect.Dir.HasStateTable for the details.
+// HasStateTable reports whether the store keeps transactions the 3.1 way, even if the files are missing. The
+// evidence is the folder, the store's marker, the line, or, without a marker, a prepared message in the log.
 func (d *Dir) HasStateTable() bool { return d.Exists(derive.TransactionDir) || d.keepsStates() }
 
 // findKeepsStates looks for evidence of a state table whose folder is missing. It ignores read errors.

@@ -46,8 +46,15 @@ func (d *Dir) unused(seg derive.Segment) bool {
 	return !l.Next() && l.Ending() == commitlog.EndZeros && !l.SkipToRecord()
 }
 
-// Log yields the records of the commit log in order, until only zeros remain.
-// See inspect.Dir.Log for the details.
+// Log yields the records of the commit log in order, until only zeros remain. It reports damage as a finding and
+// continues with the next record. A record that fails only its CRC is yielded with Damaged set. Records after damage
+// or zeros are yielded too, although they may be stale data from before a truncation. A log that is gone yields
+// nothing, like a new one; [Dir.MissingLog] tells them apart. Messages that only compacted topics or tiered storage hold are not
+// in the log; find.WithArchived adds them.
+//
+// A walk that reaches the end reports "messages missing" if the store's other files show that the log was longer.
+//
+// An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) Log(ctx context.Context, r LogRange, report func(finding.Finding)) iter.Seq2[LogRecord, error] {
 	return func(yield func(LogRecord, error) bool) {
 		var none LogRecord

@@ -16,9 +16,9 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// MissingLog returns a finding of kind [finding.EmptyLog] if the commit log has no record, although other files show that it
-// had some.
-// See inspect.Dir.MissingLog for the details.
+// MissingLog returns a finding of kind [finding.EmptyLog] if the commit log has no record, although other files show that it had some.
+// Its text names the folders in the store that look like the log, with the path of Dir.Store, or DIR. MissingLog returns false for a
+// store that never had a message, and for a log that cannot be read. On a sound store it reads only a few bytes.
 func (d *Dir) MissingLog(ctx context.Context) (finding.Finding, bool) {
 	segs, err := d.LogSegments(finding.Ignore)
 	if err != nil || slices.ContainsFunc(segs, d.beginsWithData) {
@@ -44,6 +44,21 @@ func (d *Dir) MissingLog(ctx context.Context) (finding.Finding, bool) {
 	hint := d.MisplacedLogHint("; if the log is in another directory, name that with --commitlog")
 	return finding.Finding{Kind: finding.EmptyLog, Severity: finding.Error, File: derive.CommitLogDir, Text: fmt.Sprintf(
 		"the log is missing (%s), but %s refers to records%s", d.stateOfEmptyLog(segs), witness, hint)}, true
+}
+
+// MissingLogOrFragment is [Dir.MissingLog] that also knows a folder with only a few files of a store.
+func (d *Dir) MissingLogOrFragment(ctx context.Context) (finding.Finding, bool) {
+	if f, missing := d.MissingLog(ctx); missing || !lostlog.IsFragment(d.FS) {
+		return f, missing
+	}
+	// The log is listed last, because a running broker may store its first message meanwhile.
+	if segments, _, err := d.Segments(finding.Ignore); err != nil || len(segments) > 0 {
+		return finding.Finding{}, false
+	}
+	return finding.Finding{
+		Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir,
+		Text: "the log is missing (it has no segment), but the other files are only a part of a store; copy it again, or name its directory with --commitlog",
+	}, true
 }
 
 // beginsWithData reports whether a segment starts with bytes other than zeros, or cannot be read.

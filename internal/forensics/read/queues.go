@@ -24,8 +24,10 @@ type QueueUnit struct {
 	Offset int64  // of the unit in File, bytes
 }
 
-// Queues yields the units of all consume queues and batch queues, by topic and queue id.
-// See inspect.Dir.Queues for the details.
+// Queues yields the units of all consume queues and batch queues, by topic and queue id. It includes fillers and
+// stale units that point past the log. It reports and skips invalid units, and zeros between units.
+//
+// An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) Queues(ctx context.Context, q QueueFilter, report func(finding.Finding)) iter.Seq2[QueueUnit, error] {
 	return func(yield func(QueueUnit, error) bool) {
 		queues, _, err := d.QueueTree(derive.QueueDir, q, report)
@@ -86,8 +88,10 @@ type ExtUnit struct {
 	File                  string // path inside the store directory
 }
 
-// Extensions yields the units in consumequeue_ext, by topic and queue id.
-// See inspect.Dir.Extensions for the details.
+// Extensions yields the units in consumequeue_ext, by topic and queue id. It reports an invalid unit and skips the
+// rest of that file, because these units vary in size.
+//
+// An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) Extensions(ctx context.Context, q QueueFilter, report func(finding.Finding)) iter.Seq2[ExtUnit, error] {
 	return func(yield func(ExtUnit, error) bool) {
 		queues, _, err := d.QueueTree(derive.ExtensionDir, q, report)

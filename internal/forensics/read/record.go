@@ -22,10 +22,10 @@ type LogRecord struct {
 	// Damaged is "" for an intact record and [DamagedCRC] otherwise. Any field of a damaged record may be wrong. Fields
 	// that could not be decoded are empty.
 	Damaged string
-	// InBatch marks a message that inspect.Dir.Messages took out of a batch. Its queue offset, flag, body and properties are its
+	// InBatch marks a message that find.Messages took out of a batch. Its queue offset, flag, body and properties are its
 	// own. The other fields describe the batch's record.
 	InBatch bool
-	// Archive is "compaction" or "tiered" for a message that inspect.Dir.WithArchived read there, at FileOffset in File. Its
+	// Archive is "compaction" or "tiered" for a message that find.WithArchived read there, at FileOffset in File. Its
 	// PhysicalOffset is -1, and it has no offset message id.
 	Archive    string
 	FileOffset int64

@@ -28,8 +28,11 @@ type TailOptions struct {
 	WholeBatches bool
 }
 
-// Tail yields records as they are appended to the log, until ctx ends, Wait fails or the caller stops.
-// See inspect.Dir.Tail for the details.
+// Tail yields records as they are appended to the log, until ctx ends, Wait fails or the caller stops. It waits for
+// partly written records. It reports and skips damage once an intact record follows. If the log is truncated, Tail
+// continues at the new end. If unread segments are removed, it reports the gap and continues after it.
+//
+// An error means that something could not be read. The caller may continue.
 func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(finding.Finding)) iter.Seq2[LogRecord, error] {
 	if o.Wait == nil {
 		o.Wait = defaultWait

@@ -63,8 +63,11 @@ type Result struct {
 	ResumedAt int64 `json:"-"`
 }
 
-// Run derives structures from the commit log and writes them to another, empty directory.
-// See inspect.Dir.Rebuild for the details.
+// Run derives structures from the commit log and writes them to another, empty directory. Like [read.Dir.Log], it
+// reports and skips damage in the log.
+//
+// If the directory holds an interrupted rebuild, Run resumes it and repeats its findings. The log may have grown
+// meanwhile. If the records already processed or the options differ, the error matches [ErrCannotResume].
 func Run(ctx context.Context, d *read.Dir, to mappedfile.FS, o Options, report func(finding.Finding)) (_ *Result, err error) {
 	if err := cmp.Or(checkTarget(to), o.check(o.Derived)); err != nil {
 		return nil, err

@@ -37,8 +37,12 @@ type Options struct {
 // maxShares limits the names counted separately in each category. The rest count as Others.
 const maxShares = 1 << 16
 
-// Run reads the log, the archives, the queues and the index once and summarizes them.
-// See inspect.Dir.Stat for the details.
+// Run reports what uses the space in a store, while identify.Run reports what the store is. It reads the log, the archives, the
+// queues and the index once. It reports damage and read errors as findings and counts the rest. It fails only if
+// ctx ends.
+//
+// Run needs a few hundred bytes for each of up to 65536 topics, queues, hours and tags, and 4 bytes per slot of one
+// index file.
 func Run(ctx context.Context, d *read.Dir, o Options, report func(finding.Finding)) (*Result, error) {
 	id, unread := d.LineBestEffort()
 	s := &counter{

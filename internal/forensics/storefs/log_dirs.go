@@ -122,3 +122,12 @@ func (s splitFS) isLogDir(name string) bool {
 		return err == nil && os.SameFile(info, other)
 	})
 }
+
+// WithLogDirs returns the files of a store whose log lies in other directories.
+func WithLogDirs(fsys fs.FS, dirs []string) fs.FS {
+	logs := make([]fs.FS, len(dirs))
+	for i, dir := range dirs {
+		logs[i] = os.DirFS(dir)
+	}
+	return WithLog(fsys, logs...)
+}

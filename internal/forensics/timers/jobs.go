@@ -20,7 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Jobs reads the jobs of all groups. See pops.Of for the details.
+// Jobs reads the jobs of all groups, as the next opening would find them. It includes the pops that RocketMQ keeps in RocksDB.
 func Jobs(ctx context.Context, d *read.Dir, where pops.Where) (jobs *pops.State, err error) {
 	locate := useQueues
 	if where == pops.InLog {

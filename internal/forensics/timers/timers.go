@@ -137,8 +137,9 @@ func (t *state) readProgress(d *read.Dir) error {
 	return err
 }
 
-// Finished reads the log from a physical offset to its end.
-// See inspect.Dir.FinishedTimers for the details.
+// Finished reads the log from a physical offset to its end. The returned function reports whether a record of that
+// range is in the timer topic and does not wait: it was delivered, cancelled or written again, or it is a recall.
+// The deletion of its topic does not finish a timer; see removal.Catalog for that.
 func Finished(ctx context.Context, d *read.Dir, from int64) (finished func(*commitlog.Record) bool, err error) {
 	err = withState(ctx, d, useLog(ctx, from), func(t *state) error {
 		index, end := t.index, t.ScanEnd

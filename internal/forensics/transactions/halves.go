@@ -14,8 +14,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// OpenHalves yields the open 4.x transactions by queue offset.
-// See inspect.Dir.HalfTransactions for the details.
+// OpenHalves yields the open 4.x transactions by queue offset. A half message is open if it is not before the
+// stored progress, has no later copy and no commit, and no op message names it or its original. HalfTransactions reads the whole
+// log. It reports the same findings as [read.Dir.Log], and a damaged offsets file.
 func OpenHalves(ctx context.Context, d *read.Dir, report func(finding.Finding)) iter.Seq2[Transaction, error] {
 	return func(yield func(Transaction, error) bool) {
 		offsets := &config.ConsumerOffsets{}
@@ -65,7 +66,7 @@ func OpenHalves(ctx context.Context, d *read.Dir, report func(finding.Finding)) 
 func OfHalf(r *read.LogRecord) (t Transaction) {
 	t.describe(&r.Record)
 	t.Number, t.Record, t.File = r.QueueOffset, derive.StateRecord(&r.Record), r.File
-	t.Topic = string(message.Lookup(r.Properties, message.PropertyRealTopic))
+	t.Topic, t.Half = string(message.Lookup(r.Properties, message.PropertyRealTopic)), true
 	if n, err := strconv.ParseInt(string(message.Lookup(r.Properties, message.PropertyRealQueueID)), 10, 32); err == nil {
 		t.QueueID = int32(n)
 	}

@@ -29,13 +29,31 @@ type Transaction struct {
 	StoreTimestamp int64
 	// Filler is true if the record is a placeholder for an unknown transaction.
 	Filler bool
+	// Half is true for a half message.
+	Half bool
 }
 
 // Open reports whether the transaction is neither committed nor rolled back.
 func (t *Transaction) Open() bool { return t.State == txstate.Prepared }
 
-// InStateTable yields the state records with their messages. It reports the same findings as [StateTable], and
-// also records that are open without a message, renumbered, or inconsistent with their message.
+// All yields the transactions of both forms: those of [InStateTable], and then those of [OpenHalves].
+func All(ctx context.Context, d *read.Dir, report func(finding.Finding)) iter.Seq2[Transaction, error] {
+	return func(yield func(Transaction, error) bool) {
+		if d.HasStateTable() {
+			for t, err := range InStateTable(ctx, d, report) {
+				if !yield(t, err) {
+					return
+				}
+			}
+		}
+		if d.HasHalfTopic() {
+			OpenHalves(ctx, d, report)(yield)
+		}
+	}
+}
+
+// InStateTable yields the state records with their messages, or the open transactions if the table is lost. It reports the same
+// findings as [StateTable], and also records that are open without a message, renumbered, or inconsistent with their message.
 func InStateTable(ctx context.Context, d *read.Dir, report func(finding.Finding)) iter.Seq2[Transaction, error] {
 	return func(yield func(Transaction, error) bool) {
 		l := d.RecordReader()

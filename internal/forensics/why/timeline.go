@@ -35,8 +35,9 @@ type TraceOptions struct {
 	MaxScan int64
 }
 
-// Trace returns the history of the message with an id or unique key, oldest event first.
-// See inspect.Dir.Trace for the details.
+// Trace returns the history of the message with an id or unique key, oldest event first. The events come from the
+// message's records in all topics, from the end of its transaction, and from the trace topic. The result is empty
+// for an unknown message. Trace reports any damage that it meets.
 func Trace(ctx context.Context, d *read.Dir, id string, o TraceOptions, report func(finding.Finding)) ([]Event, error) {
 	if o.Topic == "" {
 		o.Topic = trace.Topic

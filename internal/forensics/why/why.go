@@ -74,8 +74,9 @@ type Request struct {
 // maxCopies limits the records kept for one message.
 const maxCopies = 256
 
-// Run traces a message from its record to its consumers.
-// See inspect.Dir.Why for the details.
+// Run shows what keeps a message from its consumers now, while [Trace] returns its history. The steps are batch, transaction,
+// removal, delay, record, queue unit, tags code, topic and group settings, group offset and retries. Run reports any damage that
+// it meets. It returns an error and no result if something could not be read.
 func Run(ctx context.Context, d *read.Dir, q Request, report func(finding.Finding)) (*Result, error) {
 	if q.Now == 0 {
 		q.Now = time.Now().UnixMilli()

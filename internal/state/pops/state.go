@@ -2,7 +2,6 @@ package pops
 
 import (
 	"cmp"
-	"context"
 	"iter"
 	"maps"
 	"slices"
@@ -167,13 +166,3 @@ const (
 	InLog
 	WithLosses
 )
-
-// Hook is embedded in inspect.Dir, whose API then need not name a State.
-type Hook func(context.Context, Where) (*State, error)
-
-func (h Hook) jobs() Hook { return h }
-
-// Of reads the jobs of an *inspect.Dir, as its next opening would find them. It includes the pops that RocketMQ keeps in RocksDB.
-func Of(ctx context.Context, dir interface{ jobs() Hook }, where Where) (*State, error) {
-	return dir.jobs()(ctx, where)
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
@@ -65,7 +66,7 @@ func (x *trial) askWhy() {
 	jobs := map[string]int{} // by label. After the loss of a done list, a timer repeats, and a message can have two jobs
 	check(pending.Walk(x.ctx, d, read.LogRange{}, report, func(r *read.LogRecord) error {
 		for _, group := range x.groupsToAsk(r) {
-			why := must(d.Why(x.ctx, why.Request{ID: r.ID(), Group: group, Now: x.Now}, report))
+			why := must(why.Run(x.ctx, d, why.Request{ID: r.ID(), Group: group, Now: x.Now}, report))
 			for _, step := range why.Steps {
 				if kind := kindOf(step); kind != "" && (kind == pending.Unacknowledged) == (group != "") {
 					waits[kind][group+labelOf(&r.Record)] = true
@@ -118,26 +119,19 @@ func kindOf(step why.Step) string {
 func (x *trial) askTx() {
 	d := x.dir()
 	var open []string
-	add := func(tx transactions.Transaction, err error) bool {
+	for tx, err := range transactions.All(x.ctx, d, report) {
 		check(err)
 		if tx.Open() && tx.MsgID != "" { // tx warns of a record whose message was deleted by force
 			r, _, err := d.RecordAt(tx.CommitOffset, report)
 			check(err)
 			open = append(open, labelOf(&r.Record))
 		}
-		return true
-	}
-	if d.HasStateTable() {
-		d.Transactions(x.ctx, report)(add)
-	}
-	if d.HasHalfTopic() {
-		d.HalfTransactions(x.ctx, report)(add)
 	}
 	x.facts.setSorted("transactions", open)
 }
 
 func (x *trial) askStat() {
-	stat := must(x.dir().Stat(x.ctx, stat.Options{}, report))
+	stat := must(stat.Run(x.ctx, x.dir(), stat.Options{}, report))
 	x.facts.setCount("jobs", stat.Jobs)
 	for _, l := range stat.Lags {
 		x.addOffset(names.Queue{Topic: l.Topic, ID: l.QueueID}, l.Group, l.Offset, l.End)
@@ -164,7 +158,7 @@ func (x *trial) compareWork(stat *stat.Result, c Crew, want rocketstore.GroupSta
 }
 
 func (x *trial) askValues() {
-	for e := range must(x.dir().Catalog(x.ctx, report)).Values("") {
+	for e := range must(removal.ReadCatalog(x.ctx, x.dir(), report)).Values("") {
 		x.addValue(e.Name, e.Value)
 	}
 }

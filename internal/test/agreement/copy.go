@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/forensics/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
@@ -25,7 +26,7 @@ func (x *trial) snapshotOpen() *home {
 
 func (x *trial) snapshotClosed() *home {
 	to := &snapshot.Dir{Path: golden.TempDir(x.t)}
-	must(x.dir().Snapshot(x.ctx, to, report))
+	must(backup.Run(x.ctx, x.dir(), to, report))
 	return &home{dir: to.Path}
 }
 
@@ -61,7 +62,7 @@ func (x *trial) swap() *home {
 	d, h := x.dir(), x.onDisk()
 	made, fsys := x.openDir(golden.TempDir(x.t)), x.openDir(h.dir)
 	all := rebuild.Derived{Queues: true, Index: !x.Options.NoIndex, States: d.HasStateTable(), Redo: d.HasStateTable(), Timers: true}
-	must(d.Rebuild(x.ctx, made, rebuild.Options{Derived: all}, report))
+	must(rebuild.Run(x.ctx, d, made, rebuild.Options{Derived: all}, report))
 	r := must(repair.Open(fsys))
 	defer func() { check(r.Close()) }()
 	if _, err := r.Swap(x.ctx, made); !errors.Is(err, repair.ErrNothing) {

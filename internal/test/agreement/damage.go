@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -67,7 +66,7 @@ func (s *Subject) Loss(t *testing.T) (checker.Loss, error) {
 	err := attempt(t, t, s, nil, false, func(x *trial) {
 		h := x.inMemory()
 		x.damage(h.memory, x.Damaged)
-		for _, err := range must(forensics.Open(h.files())).Check(x.ctx, checker.Options{Stats: &stats}) {
+		for _, err := range checker.Run(x.ctx, must(read.Open(h.files())), checker.Options{Stats: &stats}) {
 			check(err)
 		}
 	})
@@ -113,7 +112,7 @@ func (x *trial) recoverSkip(h *home) {
 // swapQueues replaces the queues with rebuilt ones. The log may be damaged.
 func (x *trial) swapQueues(h *home) {
 	made, queues := memfs.New(), rebuild.Options{Queues: true}
-	must(must(forensics.Open(h.files())).Rebuild(x.ctx, made, queues, func(finding.Finding) {}))
+	must(rebuild.Run(x.ctx, must(read.Open(h.files())), made, queues, func(finding.Finding) {}))
 	r := must(repair.Open(h.memory))
 	defer func() { check(r.Close()) }()
 	_, err := r.Swap(x.ctx, made)
@@ -131,7 +130,7 @@ func (x *trial) describe(h *home) *home {
 		}
 	})
 	files := h.files()
-	ends := x.listUnits(must(forensics.Open(files)))
+	ends := x.listUnits(must(read.Open(files)))
 	x.listSavedEnds(files, ends)
 	x.sumLog(files)
 	return h
@@ -141,7 +140,7 @@ func (x *trial) describe(h *home) *home {
 // damaged record with a filler, and recovery ends the segment with a blank.
 func (x *trial) sumLog(files fs.FS) {
 	used := map[string]int64{} // bytes, by file
-	for r, err := range must(forensics.Open(files)).Log(x.ctx, read.LogRange{}, report) {
+	for r, err := range must(read.Open(files)).Log(x.ctx, read.LogRange{}, report) {
 		check(err)
 		if !derive.StandsForLoss(&r.Record) {
 			used[r.File] = r.PhysicalOffset%x.Options.SegmentSize + int64(r.Size)
@@ -154,7 +153,7 @@ func (x *trial) sumLog(files fs.FS) {
 
 // listUnits names the record of each unit that points into the log, and shows a filler as "-". The fact bytes has the units'
 // fields, which differ between dialects. It returns where the units of each queue end.
-func (x *trial) listUnits(d *forensics.Dir) (ends map[string]int64) {
+func (x *trial) listUnits(d *read.Dir) (ends map[string]int64) {
 	ends = map[string]int64{}
 	labels := map[int64]string{}
 	for r, err := range d.Log(x.ctx, read.LogRange{}, report) {

@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -40,11 +40,11 @@ func (x *trial) followFrom(snapshot bool) *home {
 // outlivesLog reports whether retention may have deleted the records of compacted keys, of values, of a light queue or of a deleted topic.
 // A cut may also have taken all messages of such a topic's queue.
 func (x *trial) outlivesLog(files fs.FS) bool {
-	d := must(forensics.Open(files))
+	d := must(read.Open(files))
 	segments, _, err := d.Segments(report)
 	check(err)
 	start := segments[0].Start
-	known := must(d.Catalog(x.ctx, report))
+	known := must(removal.ReadCatalog(x.ctx, d, report))
 	for e := range known.Values("") {
 		if e.At < start {
 			return true
@@ -62,7 +62,7 @@ func (x *trial) outlivesLog(files fs.FS) bool {
 	return start > 0 && err == nil
 }
 
-func (x *trial) hasRecordOf(d *forensics.Dir, q names.Queue) bool {
+func (x *trial) hasRecordOf(d *read.Dir, q names.Queue) bool {
 	for r, err := range d.Log(x.ctx, read.LogRange{}, report) {
 		check(err)
 		if r.SysFlag.Queued() && string(r.Topic) == q.Topic && r.QueueID == q.ID {

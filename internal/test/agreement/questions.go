@@ -13,9 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -95,7 +95,7 @@ func hasKeyedFormat(h *home) bool {
 
 // checkFiles adds a fact with a name if a check finds an error.
 func (x *trial) checkFiles(h *home, name string) {
-	for f, err := range must(forensics.Open(h.files())).Check(x.ctx, checker.Options{}) {
+	for f, err := range checker.Run(x.ctx, must(read.Open(h.files())), checker.Options{}) {
 		check(err)
 		if f.Severity == finding.Error {
 			x.facts[name] = f.String()

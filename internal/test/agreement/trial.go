@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -131,7 +131,7 @@ func (x *trial) with(h *home, o *rocketstore.Options, use func(*rocketstore.Stor
 }
 
 // dir returns the subject as the tools read it.
-func (x *trial) dir() *forensics.Dir { return must(forensics.Open(x.Files)) }
+func (x *trial) dir() *read.Dir { return must(read.Open(x.Files)) }
 
 // report fails at an error that a tool finds. A subject has none.
 func report(f finding.Finding) {

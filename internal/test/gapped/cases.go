@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
@@ -82,8 +81,8 @@ func (s *Store) openDir(dir string) mappedfile.FS {
 }
 
 // Inspect opens the store for reading its files.
-func (s *Store) Inspect() *forensics.Dir {
-	d, err := forensics.Open(os.DirFS(s.Dir))
+func (s *Store) Inspect() *read.Dir {
+	d, err := read.Open(os.DirFS(s.Dir))
 	require.NoError(s.tb, err)
 	return d
 }
@@ -217,7 +216,7 @@ func (s *Store) Rebuild() *Store { return s.RebuildPart(rebuild.RebuiltPart{}) }
 func (s *Store) RebuildPart(part rebuild.RebuiltPart) *Store {
 	o := rebuild.Options{Queues: true, RebuiltPart: part}
 	made := s.openDir(golden.TempDir(s.tb))
-	_, err := s.Inspect().Rebuild(s.tb.Context(), made, o, func(finding.Finding) {})
+	_, err := rebuild.Run(s.tb.Context(), s.Inspect(), made, o, func(finding.Finding) {})
 	require.NoError(s.tb, err)
 	return s.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Swap(s.tb.Context(), made) })
 }

@@ -26,7 +26,7 @@ import (
 // harmful returns the texts of the findings about harmful fillers, by topic.
 func harmful(t *testing.T, s *gapped.Store) map[string]string {
 	found := make(map[string]string)
-	for f, err := range s.Inspect().Check(t.Context(), check.Options{Max: -1}) {
+	for f, err := range check.Run(t.Context(), s.Inspect(), check.Options{Max: -1}) {
 		require.NoError(t, err)
 		if f.Kind == finding.HarmfulFiller {
 			found[strings.Split(f.File, "/")[1]] += f.Text

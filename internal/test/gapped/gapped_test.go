@@ -30,7 +30,7 @@ func TestEveryReaderGetsEveryGoodMessage(t *testing.T) {
 			t.Parallel()
 			s := c.Make(t)
 			checkModel(t, s)
-			for f, err := range s.Inspect().Check(t.Context(), check.Options{Max: -1}) {
+			for f, err := range check.Run(t.Context(), s.Inspect(), check.Options{Max: -1}) {
 				require.NoError(t, err)
 				require.False(t, f.Severity != finding.Info && strings.HasPrefix(f.File, "consumequeue/"), "%v", f)
 			}

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/largestore"
 )
 
@@ -17,9 +17,9 @@ func TestAGeneratedStoreIsHealthy(t *testing.T) {
 	require.NoError(t, largestore.Generate(dir, largestore.Spec{
 		Queues: 10, SparseBytes: 500_000, DenseBytes: 300_000, SegmentSize: 64 << 10, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 200,
 	}))
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for finding, err := range d.Check(t.Context(), check.Options{}) {
+	for finding, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		require.Zero(t, finding)
 	}

@@ -46,7 +46,7 @@ var libraries = map[string]string{
 	"github.com/pierrec/lz4/v4":           "internal/format producer _test",
 	"github.com/ulikunitz/xz":             "internal/tool/tarball _test",
 	"golang.org/x/text":                   "internal/tool",
-	"github.com/expr-lang/expr":           "internal/tool report",
+	"github.com/expr-lang/expr":           "internal/tool",
 	"github.com/hashicorp":                "replicated",
 	"github.com/minio/minio-go/v7":        "backup/s3",
 	"github.com/johannesboyne/gofakes3":   "_test",
@@ -80,13 +80,14 @@ func TestPackagesDoNotBringAlongWhatTheirUsersNeverAskedFor(t *testing.T) {
 		}
 	}
 	for pkg, unwanted := range map[string]string{
-		"internal/forensics":    ". internal/service internal/remoting",
-		"internal/tool/repair":  ".",
-		"internal/tool/convert": ".",
-		"producer":              "commitlog",
-		"consumer":              "commitlog",
-		"namesrv":               "commitlog",
-		"rocketstoretest":       "google.golang.org/grpc internal/forensics",
+		"inspect":                  ". internal/assembly internal/service internal/remoting",
+		"internal/forensics/check": ". internal/service internal/remoting",
+		"internal/tool/repair":     ".",
+		"internal/tool/convert":    ".",
+		"producer":                 "commitlog",
+		"consumer":                 "commitlog",
+		"namesrv":                  "commitlog",
+		"rocketstoretest":          "google.golang.org/grpc internal/forensics",
 	} {
 		reached := []string{pkg}
 		for i := 0; i < len(reached); i++ {

@@ -13,16 +13,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/overview"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/report"
 )
 
 // Open opens a store directory for inspection.
-func Open(t testing.TB, dir string) *forensics.Dir {
+func Open(t testing.TB, dir string) *read.Dir {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	return d
 }
@@ -30,18 +32,20 @@ func Open(t testing.TB, dir string) *forensics.Dir {
 // Page returns the stand-alone page of a store directory.
 func Page(t testing.TB, dir string) string {
 	t.Helper()
-	data, err := report.Collect(t.Context(), Open(t, dir), "the store")
+	data, err := overview.Collect(t.Context(), Open(t, dir), "the store")
 	require.NoError(t, err)
 	require.Empty(t, data.Errors)
 	var b bytes.Buffer
-	require.NoError(t, report.Write(&b, data))
+	require.NoError(t, overview.Write(&b, data))
 	return b.String()
 }
 
 // Server returns the server of the pages of a store directory.
 func Server(t testing.TB, dir string) *report.Server {
 	t.Helper()
-	s, err := report.NewServer(Open(t, dir), "the store")
+	d, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	s, err := report.NewServer(d, "the store")
 	require.NoError(t, err)
 	return s
 }

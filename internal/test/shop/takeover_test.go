@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/shop"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
@@ -49,7 +49,7 @@ func TestOurBrokerServesWhat55Served(t *testing.T) {
 }
 
 func converted(t *testing.T, dir string) string {
-	source, err := forensics.Open(os.DirFS(dir))
+	source, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	plain := filepath.Join(t.TempDir(), "plain")
 	report, err := convert.Store(t.Context(), source, plain, nil)

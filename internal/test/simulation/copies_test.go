@@ -14,8 +14,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	snapshots "github.com/rocketstore/rocketstore/internal/forensics/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -174,7 +175,7 @@ func (w *world) snapshot() {
 		w.snapshotRunning(b)
 		return
 	}
-	_, err := must(forensics.Open(copyFiles(w.disk.power))).Snapshot(w.ctx, b, func(f finding.Finding) { fail("the snapshot reports %v", f) })
+	_, err := snapshots.Run(w.ctx, must(read.Open(copyFiles(w.disk.power))), b, func(f finding.Finding) { fail("the snapshot reports %v", f) })
 	if err != nil {
 		fail("the snapshot fails: %v", err)
 	}

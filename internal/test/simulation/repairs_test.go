@@ -12,9 +12,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -30,9 +30,9 @@ func (w *world) checkFiles() {
 	if !w.model.clean || len(w.model.live()) == 0 {
 		return
 	}
-	d := must(forensics.Open(copyFiles(w.disk.power)))
+	d := must(read.Open(copyFiles(w.disk.power)))
 	w.checkPending(d)
-	for f, err := range d.Check(w.ctx, checker.Options{}) {
+	for f, err := range checker.Run(w.ctx, d, checker.Options{}) {
 		check(err)
 		if f.Severity == finding.Error {
 			fail("check finds "+string(f.Kind)+": %v", f)
@@ -206,7 +206,7 @@ func (w *world) rebuild() {
 	}
 	table := w.shape.Transactions == rocketstore.StateTable
 	made, what := memfs.New(), rebuild.Derived{Queues: true, Index: !w.shape.NoIndex, States: table, Redo: table, Checkpoint: true}
-	_, err := must(forensics.Open(copyFiles(w.disk.power))).Rebuild(w.ctx, made, rebuild.Options{Derived: what}, func(finding.Finding) {})
+	_, err := rebuild.Run(w.ctx, must(read.Open(copyFiles(w.disk.power))), made, rebuild.Options{Derived: what}, func(finding.Finding) {})
 	if err != nil {
 		fail("rebuild fails: %v", err)
 	}

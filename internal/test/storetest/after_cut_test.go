@@ -49,7 +49,7 @@ func (w *workshop) files(pattern string) []string {
 
 // errors returns the errors that a check finds.
 func (w *workshop) errors() (found []finding.Finding) {
-	for f, err := range w.inspect().Check(w.Context(), check.Options{}) {
+	for f, err := range check.Run(w.Context(), w.inspect(), check.Options{}) {
 		require.NoError(w, err)
 		if f.Severity == finding.Error {
 			found = append(found, f)
@@ -321,7 +321,7 @@ func TestStatCountsTheFillersInTheLastFileOfAQueue(t *testing.T) {
 		require.NoError(w, table.Lookup("T", 0).AppendAfterGap(149, filler, filler))
 		require.NoError(w, errors.Join(table.Sync(0), table.Close()))
 
-		stat, err := w.inspect().Stat(w.Context(), stat.Options{}, func(finding.Finding) {})
+		stat, err := stat.Run(w.Context(), w.inspect(), stat.Options{}, func(finding.Finding) {})
 		require.NoError(w, err)
 		require.Equal(w, int64(150), stat.Lags[0].End)
 	})
@@ -371,7 +371,7 @@ func TestWhyFindsTheDeliveryOfADelayedMessageWithoutAKey(t *testing.T) {
 		w.delay("b")
 		require.Len(w, w.arrived(), 2)
 		w.stop()
-		reason, err := w.inspect().Why(w.Context(), why.Request{Topic: names.ScheduleTopic, QueueOffset: 1}, func(finding.Finding) {})
+		reason, err := why.Run(w.Context(), w.inspect(), why.Request{Topic: names.ScheduleTopic, QueueOffset: 1}, func(finding.Finding) {})
 		require.NoError(w, err)
 		i := slices.IndexFunc(reason.Steps, func(s why.Step) bool { return s.What == "delivery after the delay" })
 		require.Equal(w, why.StepOK, reason.Steps[i].State, reason.Steps)

@@ -24,9 +24,9 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -198,9 +198,9 @@ func TestThePositionOfTrimmedMessagesIsNotALoss(t *testing.T) {
 	require.NoError(t, disk.MkdirAll(compactlog.PositionFile+".tmp/in the way", 0o750))
 	require.NoError(t, p.Trim(t.Context(), "Prices", 0, 3))
 	require.NoError(t, p.Close(t.Context()))
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		require.NotEqual(t, finding.Error, f.Severity, "%v", f)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -132,9 +132,9 @@ func TestEveryWayToAskGivesTheSameEnd(t *testing.T) {
 
 func lagOfG(t *testing.T, fsys fs.FS) stat.GroupLag {
 	t.Helper()
-	d, err := forensics.Open(fsys)
+	d, err := read.Open(fsys)
 	require.NoError(t, err)
-	figures, err := d.Stat(t.Context(), stat.Options{}, func(finding.Finding) {})
+	figures, err := stat.Run(t.Context(), d, stat.Options{}, func(finding.Finding) {})
 	require.NoError(t, err)
 	for _, l := range figures.Lags {
 		if l.Group == "G" {

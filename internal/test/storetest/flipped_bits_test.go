@@ -14,9 +14,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -83,12 +84,12 @@ func checkInspectable(t *testing.T, dir string) {
 			require.False(t, unicode.IsControl(c), "%q", e.Name())
 		}
 	}
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for _, err := range d.Check(t.Context(), check.Options{}) {
+	for _, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 	}
-	_, err = d.Identify(t.Context())
+	_, err = identify.Run(t.Context(), d)
 	require.NoError(t, err)
 }
 
@@ -105,17 +106,17 @@ func TestAFolderWithoutAReadableNameIsAFinding(t *testing.T) {
 	units, err := os.ReadFile(h.queue())
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(folder, filepath.Base(h.queue())), units, 0o600))
-	d, err := forensics.Open(os.DirFS(h.dir))
+	d, err := read.Open(os.DirFS(h.dir))
 	require.NoError(t, err)
 	found := 0
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		require.Equal(t, finding.ForeignFile, f.Kind, "%+v", f)
 		require.Equal(t, "consumequeue/\xd4", f.File)
 		found++
 	}
 	require.Equal(t, 1, found)
-	id, err := d.Identify(t.Context())
+	id, err := identify.Run(t.Context(), d)
 	require.NoError(t, err)
 	require.EqualValues(t, 10, id.Queues[0].Units)
 	s := open(t, h.dir, nil)

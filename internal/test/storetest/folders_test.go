@@ -20,9 +20,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/sys/invariant"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -293,9 +293,9 @@ func TestAWaitingTwinFromLinuxIsKeptAndLetsOthersPass(t *testing.T) {
 // faultsIn returns the warnings and errors of a check.
 func faultsIn(t *testing.T, fsys mappedfile.FS) (faults []string) {
 	t.Helper()
-	d, err := forensics.Open(readfs.Of(fsys))
+	d, err := read.Open(readfs.Of(fsys))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		if f.Severity != finding.Info {
 			faults = append(faults, fmt.Sprintf("%s: %s: %s", f.Severity, f.Kind, f.File))
@@ -360,10 +360,10 @@ func TestGetReusesItsCopiesWhereFilesArePinned(t *testing.T) {
 func requireToolsKnowTwins(t *testing.T, fsys mappedfile.FS) {
 	t.Helper()
 	ctx, ignore := t.Context(), func(finding.Finding) {}
-	d, err := forensics.Open(readfs.Of(fsys))
+	d, err := read.Open(readfs.Of(fsys))
 	require.NoError(t, err)
 	var named []string
-	for f, err := range d.Check(ctx, check.Options{}) {
+	for f, err := range check.Run(ctx, d, check.Options{}) {
 		require.NoError(t, err)
 		if f.Kind == finding.NoFolder {
 			named = append(named, path.Base(f.File))
@@ -393,9 +393,9 @@ func requireToolsKnowTwins(t *testing.T, fsys mappedfile.FS) {
 	requireLinuxTopics(t, open(t, "", heldOn(imported)))
 
 	made, queues := memfs.New(), rebuild.Options{Queues: true}
-	_, err = d.Rebuild(ctx, likeWindows(), queues, ignore)
+	_, err = rebuild.Run(ctx, d, likeWindows(), queues, ignore)
 	require.ErrorContains(t, err, twinsText)
-	_, err = d.Rebuild(ctx, made, queues, ignore)
+	_, err = rebuild.Run(ctx, d, made, queues, ignore)
 	require.NoError(t, err)
 	fix, err := repair.Open(fsys)
 	require.NoError(t, err)

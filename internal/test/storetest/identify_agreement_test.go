@@ -10,9 +10,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -30,9 +31,9 @@ func TestOpeningAndIdentifyAgreeOnTheLine(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, s.Close(t.Context()))
 			require.NoError(t, os.MkdirAll(filepath.Join(dir, folder), 0o750))
-			d, err := forensics.Open(os.DirFS(dir))
+			d, err := read.Open(os.DirFS(dir))
 			require.NoError(t, err)
-			id, err := d.Identify(t.Context())
+			id, err := identify.Run(t.Context(), d)
 			require.NoError(t, err)
 			s = open(t, dir, nil)
 			require.Equal(t, id.Dialect, s.Dialect().Name, "%s with %s", dialect, folder)
@@ -60,10 +61,10 @@ func TestOpeningAndCheckAgreeOnGapsInQueueOffsets(t *testing.T) {
 		}
 		require.NoError(t, os.WriteFile(h.queue(), units, 0o600))
 
-		d, err := forensics.Open(os.DirFS(h.dir))
+		d, err := read.Open(os.DirFS(h.dir))
 		require.NoError(t, err)
 		believed := true
-		for f, err := range d.Check(t.Context(), check.Options{}) {
+		for f, err := range check.Run(t.Context(), d, check.Options{}) {
 			require.NoError(t, err)
 			believed = believed && f.Kind != finding.WrongField
 		}

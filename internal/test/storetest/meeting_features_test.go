@@ -18,9 +18,9 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -142,10 +142,10 @@ func TestSwapKeepsAQueueWhoseMessagesHaveExpired(t *testing.T) {
 // nextOffsetAfterSwap rebuilds and swaps the queues of a closed store, and returns the offset of a new message in T/0.
 func nextOffsetAfterSwap(t *testing.T, dir string, o *rocketstore.Options) int64 {
 	t.Helper()
-	d, err := forensics.Open(mappedfile.ReadFS(dir, recovery.QueueDir))
+	d, err := read.Open(mappedfile.ReadFS(dir, recovery.QueueDir))
 	require.NoError(t, err)
 	made, fsys := memfs.New(), onHeap(t, dir)
-	_, err = d.Rebuild(t.Context(), made, rebuild.Options{Queues: true}, func(finding.Finding) {})
+	_, err = rebuild.Run(t.Context(), d, made, rebuild.Options{Queues: true}, func(finding.Finding) {})
 	require.NoError(t, err)
 	repaired(t, fsys, func(r *repair.Repair) (*repair.Journal, error) { return r.Swap(t.Context(), made) })
 	o.FS = fsys
@@ -349,9 +349,9 @@ func TestFillerOfAnEmptiedLevelPointsToARecordWhenTheLogEndsWithABlank(t *testin
 	repaired(t, fsys, func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(t.Context(), o.SegmentSize) })
 	require.NoError(t, open(t, dir, o).Close(t.Context()))
 
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		require.NotEqual(t, finding.Error, f.Severity, f.Text)
 	}

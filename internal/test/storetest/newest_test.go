@@ -15,7 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
@@ -128,7 +128,7 @@ func TestTimersOf55ArriveOnce(t *testing.T) {
 
 func TestAStoreOf55KeepsItsTagsAndItsSixthCheckpointField(t *testing.T) {
 	original, converted := golden.UnpackNewest(t, "default"), filepath.Join(t.TempDir(), "new")
-	source, err := forensics.Open(os.DirFS(original))
+	source, err := read.Open(os.DirFS(original))
 	require.NoError(t, err)
 	_, err = convert.Store(t.Context(), source, converted, nil)
 	require.NoError(t, err)

@@ -17,9 +17,10 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -115,8 +116,8 @@ func (w *workshop) zero(at int64) {
 	require.NoError(w, os.WriteFile(name, b, 0o600))
 }
 
-func (w *workshop) inspect() *forensics.Dir {
-	d, err := forensics.Open(os.DirFS(w.dir))
+func (w *workshop) inspect() *read.Dir {
+	d, err := read.Open(os.DirFS(w.dir))
 	require.NoError(w, err)
 	return d
 }
@@ -218,7 +219,7 @@ func TestACommitWithoutItsOpMessageHasEndedTheTransaction(t *testing.T) {
 		w.zero(commit.PhysicalOffset + int64(commit.Size))
 
 		for _, mode := range []func(*rocketstore.Options){looking, holding, holding, running} {
-			require.Empty(w, valuesOf(w.T, w.inspect().HalfTransactions(w.Context(), func(finding.Finding) {})))
+			require.Empty(w, valuesOf(w.T, transactions.OpenHalves(w.Context(), w.inspect(), func(finding.Finding) {})))
 			w.reopen(mode)
 			require.Empty(w, valuesOf(w.T, w.OpenTransactions(w.Context())))
 			synctest.Wait()
@@ -460,7 +461,7 @@ func TestASkippedOpMessageReopensNoCommit(t *testing.T) {
 	for way, skip := range map[string]func(w *workshop){
 		"repair": func(w *workshop) {
 			w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Skip(w.Context()) })
-			for open, err := range w.inspect().HalfTransactions(w.Context(), func(finding.Finding) {}) {
+			for open, err := range transactions.OpenHalves(w.Context(), w.inspect(), func(finding.Finding) {}) {
 				require.NoError(w, err)
 				require.Zero(w, open.Number, "only the older one is open for the tools")
 			}
@@ -570,7 +571,7 @@ func TestARepairThatEmptiesACompactionLogDropsItsPosition(t *testing.T) {
 		w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(w.Context(), at) })
 		w.reopen(running)
 		w.stop()
-		for f, err := range w.inspect().Check(w.Context(), check.Options{}) {
+		for f, err := range check.Run(w.Context(), w.inspect(), check.Options{}) {
 			require.NoError(w, err)
 			require.NotEqual(w, finding.Error, f.Severity, "%v", f)
 		}

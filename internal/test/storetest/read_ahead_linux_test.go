@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/largestore"
 )
 
@@ -36,9 +36,9 @@ func TestAShortQueueDoesNotFillThePageCacheWithZeros(t *testing.T) {
 			require.NoError(t, open(t, dir, &rocketstore.Options{ReadOnly: true}).Close(t.Context()))
 		},
 		"check": func(t *testing.T) {
-			d, err := forensics.Open(os.DirFS(dir))
+			d, err := read.Open(os.DirFS(dir))
 			require.NoError(t, err)
-			for _, err := range d.Check(t.Context(), check.Options{}) {
+			for _, err := range check.Run(t.Context(), d, check.Options{}) {
 				require.NoError(t, err)
 			}
 		},

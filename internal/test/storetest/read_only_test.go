@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
@@ -70,7 +69,7 @@ func TestInspectAndOpeningAgreeOnAScatteredBatch(t *testing.T) {
 			files[name] = &fstest.MapFile{Data: []byte(content)}
 		}
 	}
-	d, err := forensics.Open(files)
+	d, err := read.Open(files)
 	require.NoError(t, err)
 	var last read.LogRecord
 	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {

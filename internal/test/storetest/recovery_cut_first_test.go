@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -45,9 +45,9 @@ func cutAtFirstRecord(t *testing.T, line string, expired, crashed bool) {
 		put(stepBody(0, 7000))
 	}
 	first := put(stepBody(1, 2000))
-	read := put("good").QueueOffset + 1
+	wasRead := put("good").QueueOffset + 1
 	require.Contains(t, bodies(t, s, "T", 0), "good")
-	s.SetConsumerOffset("T", "g", 0, read)
+	s.SetConsumerOffset("T", "g", 0, wasRead)
 	if expired {
 		_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 		require.NoError(t, err)
@@ -71,7 +71,7 @@ func cutAtFirstRecord(t *testing.T, line string, expired, crashed bool) {
 	s = open(t, dir, &cutting)
 	require.True(t, slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindCut }))
 	require.Len(t, s.Report().Lost, 1)
-	require.Equal(t, []int64{first.QueueOffset, read - 1}, []int64{s.Report().Lost[0].From, s.Report().Lost[0].To})
+	require.Equal(t, []int64{first.QueueOffset, wasRead - 1}, []int64{s.Report().Lost[0].From, s.Report().Lost[0].To})
 	copies, err := filepath.Glob(filepath.Join(dir, "lost+found", "commitlog", "*"))
 	require.NoError(t, err)
 	var kept []byte
@@ -88,13 +88,13 @@ func cutAtFirstRecord(t *testing.T, line string, expired, crashed bool) {
 	require.NoError(t, open(t, dir, o).Close(t.Context()))
 	s = open(t, dir, o)
 	next := put("after")
-	require.Equal(t, read, next.QueueOffset)
+	require.Equal(t, wasRead, next.QueueOffset)
 	require.GreaterOrEqual(t, next.PhysicalOffset, start)
 	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
 	require.NoError(t, s.Close(t.Context()))
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		require.NotEqual(t, finding.Error, f.Severity, "%v", f)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -38,7 +38,7 @@ func requireLostLog(t *testing.T, fsys mappedfile.FS, witness string) {
 	reader := open(t, "", &rocketstore.Options{FS: fsys, ReadOnly: true})
 	require.Contains(t, textOfWarnings(reader, recovery.KindEmptyLog), "the log is missing")
 	require.NoError(t, reader.Close(t.Context()))
-	d, err := forensics.Open(readfs.Of(fsys))
+	d, err := read.Open(readfs.Of(fsys))
 	require.NoError(t, err)
 	_, missing := d.MissingLog(t.Context())
 	require.True(t, missing)

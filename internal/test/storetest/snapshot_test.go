@@ -19,9 +19,10 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -67,9 +68,9 @@ func checkJournal(t *testing.T, dir string, least int64) {
 		require.Equal(t, fmt.Sprintf("%300d", n), string(r.Body))
 	}
 	require.NoError(t, s.Close(ctx))
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(ctx, check.Options{}) {
+	for f, err := range check.Run(ctx, d, check.Options{}) {
 		require.NoError(t, err)
 		require.NotEqual(t, finding.Error, f.Severity, f)
 	}
@@ -160,9 +161,9 @@ func TestSnapshotsBesidePutsAndRetention(t *testing.T) {
 		if round%2 == 0 {
 			require.NoError(t, s.Snapshot(ctx, dir))
 		} else { // as storectl does
-			d, err := forensics.Open(os.DirFS(home))
+			d, err := read.Open(os.DirFS(home))
 			require.NoError(t, err)
-			_, err = d.Snapshot(ctx, &snapshot.Dir{Path: dir}, func(finding.Finding) {})
+			_, err = backup.Run(ctx, d, &snapshot.Dir{Path: dir}, func(finding.Finding) {})
 			require.NoError(t, err)
 		}
 		require.NoError(t, <-written)

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -29,9 +29,9 @@ func TestWhyShowsATimerThatRetentionHasMovedPastItsDelivery(t *testing.T) {
 		require.Positive(t, expired.LogStart)
 		require.NoError(t, s.Close(t.Context()))
 
-		d, err := forensics.Open(readfs.Of(s.disk))
+		d, err := read.Open(readfs.Of(s.disk))
 		require.NoError(t, err)
-		reason, err := d.Why(t.Context(), why.Request{ID: "U", Now: s.clock.Load()}, func(finding.Finding) {})
+		reason, err := why.Run(t.Context(), d, why.Request{ID: "U", Now: s.clock.Load()}, func(finding.Finding) {})
 		require.NoError(t, err)
 		waits := func(step why.Step) bool { return step.What == "timer" && step.State == why.StepWaiting }
 		require.True(t, slices.ContainsFunc(reason.Steps, waits), "%+v", reason.Steps)

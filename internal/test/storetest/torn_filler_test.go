@@ -10,9 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
@@ -63,9 +63,9 @@ func TestFillersThatAPowerCutHasTakenAreWrittenAgain(t *testing.T) {
 						s := open(t, "", o)
 						require.Len(t, bodies(t, s, "T", 0), messages)
 						require.NoError(t, s.Close(t.Context()))
-						d, err := forensics.Open(readfs.Of(o.FS))
+						d, err := read.Open(readfs.Of(o.FS))
 						require.NoError(t, err)
-						for f, err := range d.Check(t.Context(), check.Options{}) {
+						for f, err := range check.Run(t.Context(), d, check.Options{}) {
 							require.NoError(t, err)
 							require.NotEqual(t, finding.Error, f.Severity, "%v", f)
 						}

@@ -18,9 +18,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -138,9 +138,9 @@ func TestATruncatedStoreEqualsOneThatNeverHadTheTail(t *testing.T) {
 				require.Equal(t, twin.content(), s.content())
 
 				require.NoError(t, s.Close(t.Context()))
-				d, err := forensics.Open(os.DirFS(dir))
+				d, err := read.Open(os.DirFS(dir))
 				require.NoError(t, err)
-				for _, f := range valuesOf(t, d.Check(t.Context(), check.Options{})) {
+				for _, f := range valuesOf(t, check.Run(t.Context(), d, check.Options{})) {
 					require.NotEqual(t, finding.Error, f.Severity, "%+v", f)
 				}
 				s.Store = open(t, dir, o)

@@ -21,7 +21,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -37,7 +36,7 @@ import (
 type store struct {
 	*planted.Harm
 	t        testing.TB
-	dir      *forensics.Dir
+	dir      *read.Dir
 	findings []finding.Finding
 }
 
@@ -51,14 +50,14 @@ func unpack(t testing.TB, name string) *store {
 
 func (s *store) open(fsys fs.FS) {
 	var err error
-	s.dir, err = forensics.Open(fsys)
+	s.dir, err = read.Open(fsys)
 	require.NoError(s.t, err)
 }
 
 func (s *store) report(f finding.Finding) { s.findings = append(s.findings, f) }
 
 func (s *store) walk(o find.ArchiveOptions) iter.Seq2[read.LogRecord, error] {
-	return s.dir.WithArchived(s.t.Context(), s.dir.Log(s.t.Context(), o.Range, s.report), o, s.report)
+	return find.WithArchived(s.t.Context(), s.dir, s.dir.Log(s.t.Context(), o.Range, s.report), o, s.report)
 }
 
 func (s *store) collect(records iter.Seq2[read.LogRecord, error]) (all []read.LogRecord) {
@@ -73,7 +72,7 @@ func (s *store) collect(records iter.Seq2[read.LogRecord, error]) (all []read.Lo
 func (s *store) all() []read.LogRecord { return s.collect(s.walk(find.ArchiveOptions{})) }
 
 func (s *store) search(f find.Filter) []read.LogRecord {
-	return s.collect(s.dir.Search(s.t.Context(), f, find.Options{}, s.report))
+	return s.collect(find.Anywhere(s.t.Context(), s.dir, f, find.Options{}, s.report))
 }
 
 func placeOf(r *read.LogRecord) find.Filter {
@@ -141,8 +140,8 @@ func TestTheListHasWhatRocketMQServesAndTheWholeLog(t *testing.T) {
 
 		var b bytes.Buffer
 		w := zip.NewWriter(&b)
-		require.NoError(t, errors.Join(w.AddFS(s.dir.FS()), w.Close()))
-		packed, err := forensics.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
+		require.NoError(t, errors.Join(w.AddFS(s.dir.FS), w.Close()))
+		packed, err := read.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
 		require.NoError(t, err)
 		s.open(packed)
 		require.Equal(t, all, s.all())
@@ -159,7 +158,7 @@ func TestSearchesAgreeWithTheList(t *testing.T) {
 			r := &all[i]
 			key, _, _ := strings.Cut(string(message.Lookup(r.Properties, message.PropertyKeys)), " ")
 			for _, f := range []find.Filter{placeOf(r), {Topic: string(r.Topic), Key: key}, {ID: string(message.Lookup(r.Properties, message.PropertyUniqueKey))}} {
-				require.Equal(t, slices.DeleteFunc(slices.Clone(all), func(r read.LogRecord) bool { return !s.dir.Match(&f, &r) }), s.search(f))
+				require.Equal(t, slices.DeleteFunc(slices.Clone(all), func(r read.LogRecord) bool { return !find.Match(s.dir, &f, &r) }), s.search(f))
 			}
 		}
 		require.Empty(t, s.search(find.Filter{ID: message.OffsetID(all[0].StoreHost, all[0].FileOffset)}))
@@ -182,7 +181,7 @@ func TestOneIntactCopyIsEnough(t *testing.T) {
 			s.Remove("consumequeue")
 		},
 		"a unit points before the log": func(s *store, _ *read.LogRecord) {
-			log := s.collect(s.dir.Find(t.Context(), find.Filter{Topic: "AmberOrders", Queue: new(int32)}, find.Options{}, s.report))
+			log := s.collect(find.InLog(t.Context(), s.dir, find.Filter{Topic: "AmberOrders", Queue: new(int32)}, find.Options{}, s.report))
 			u, _, _ := s.dir.UnitAt("AmberOrders", 0, log[0].QueueOffset)
 			s.Put64(u.File, u.Offset, 1)
 		},
@@ -274,7 +273,7 @@ func TestAWalkEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var errs []error
-	for _, err := range s.dir.WithArchived(ctx, s.dir.Log(ctx, read.LogRange{}, s.report), find.ArchiveOptions{}, s.report) {
+	for _, err := range find.WithArchived(ctx, s.dir, s.dir.Log(ctx, read.LogRange{}, s.report), find.ArchiveOptions{}, s.report) {
 		errs = append(errs, err)
 		cancel()
 	}
@@ -311,7 +310,7 @@ func TestStatHasTheBoundsAndLagsThatConsumersSee(t *testing.T) {
 	for _, name := range stores {
 		s := unpack(t, name)
 		s.Write("config/consumerOffset.json", `{"offsetTable":{"AmberPrices@a":{0:0,1:20},"AmberPrices@b":{0:70},"AmberAudit@a":{0:5},"AmberOrders@a":{0:0}}}`)
-		stat, err := s.dir.Stat(t.Context(), stat.Options{}, s.report)
+		stat, err := stat.Run(t.Context(), s.dir, stat.Options{}, s.report)
 		require.NoError(t, err)
 		require.Len(t, s.all(), int(stat.Records))
 		require.NotEmpty(t, stat.Archived.Queues)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -46,7 +47,7 @@ func consumed(t *testing.T, engine *rocketstore.Store, topic string, queueID int
 
 // kept returns the offsets of a queue's messages that are not removed.
 func (s *store) kept(topic string, queueID int32) (offsets []int64) {
-	removals, err := s.dir.Catalog(s.t.Context(), s.report)
+	removals, err := removal.ReadCatalog(s.t.Context(), s.dir, s.report)
 	require.NoError(s.t, err)
 	for _, r := range s.all() {
 		if _, removed := removals.RemovalOf(&r.Record); !removed && string(r.Topic) == topic && r.QueueID == queueID {

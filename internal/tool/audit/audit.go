@@ -3,7 +3,6 @@
 package audit
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -26,7 +25,7 @@ const (
 	LeftOver        = "left-over compaction log"
 )
 
-// The severities, as in package inspect.
+// The severities, as in package finding.
 const (
 	Info    = "info"
 	Warning = "warning"
@@ -56,16 +55,6 @@ type Store interface {
 	// Floor returns the queue offset below which trims and deletions have removed the messages by now.
 	Floor(Name) int64
 	Close()
-}
-
-// Hook is embedded in inspect.Dir, whose API then need not name a Store.
-type Hook func(context.Context) Store
-
-func (h Hook) store(ctx context.Context) Store { return h(ctx) }
-
-// StoreOf opens the Store of an *inspect.Dir.
-func StoreOf(ctx context.Context, dir interface{ store(context.Context) Store }) Store {
-	return dir.store(ctx)
 }
 
 // Queue is an ordinary queue.

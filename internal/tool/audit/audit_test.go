@@ -17,13 +17,15 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -98,8 +100,8 @@ func (s store) remove(names ...string) {
 	}
 }
 
-func (s store) inspect() *forensics.Dir {
-	d, err := forensics.Open(os.DirFS(s.dir))
+func (s store) inspect() *read.Dir {
+	d, err := read.Open(os.DirFS(s.dir))
 	require.NoError(s, err)
 	d.TieredDir = s.tiered
 	return d
@@ -107,9 +109,9 @@ func (s store) inspect() *forensics.Dir {
 
 // faults returns the sorted kinds of a check's warnings and errors.
 func (s store) faults() (kinds []string) {
-	for f, err := range s.inspect().Check(s.Context(), check.Options{}) {
+	for f, err := range check.Run(s.Context(), s.inspect(), check.Options{}) {
 		require.NoError(s, err)
-		_, todo := f.Advice()
+		_, todo := f.Advice(remedy.Store{})
 		if f.Severity != finding.Info {
 			s.Log(f)
 			require.NotEmpty(s, todo)
@@ -168,7 +170,7 @@ func TestRealStoresHaveNoFinding(t *testing.T) {
 	for name, want := range map[string][2]int64{golden.Compacted: {74, 0}, golden.Tiered: {0, 128}} {
 		s, stats := unpack(t, name), new(check.Stats)
 		s.replace("config/consumerOffset.json", `"offsetTable":{}`, `"offsetTable":{"`+topics[name]+`@CID_RMQ_SYS_X":{0:1}}`)
-		for f, err := range s.inspect().Check(t.Context(), check.Options{Stats: stats}) {
+		for f, err := range check.Run(t.Context(), s.inspect(), check.Options{Stats: stats}) {
 			require.NoError(t, err)
 			t.Error(f)
 		}
@@ -295,9 +297,9 @@ func BenchmarkCompaction(b *testing.B) {
 		require.NoError(b, err)
 	}
 	require.NoError(b, opened.Close(b.Context()))
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(b, err)
-	s := audit.StoreOf(b.Context(), d)
+	s := check.AuditStore(b.Context(), d)
 	defer s.Close()
 	b.ReportAllocs()
 	for b.Loop() {
@@ -328,7 +330,7 @@ func harmAndRepair(t *testing.T, ofTiered bool, file uint8, offset uint16, patch
 		s.cut(victim, int64(at))
 	}
 	t.Log(victim, at, patch)
-	_, _ = s.inspect().Explain(victim, int64(at))
+	_, _ = explain.Byte(s.inspect(), victim, int64(at))
 	if faults := s.faults(); !ofTiered && len(faults) > 0 && !slices.Contains(faults, audit.BadLayout) {
 		s.repair(s.rewriteLogs)
 		require.Empty(t, s.faults())

@@ -14,8 +14,10 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/backup"
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -37,9 +39,9 @@ func (s store) outside(folder string) store {
 	return s
 }
 
-func (s store) snapshot(d *forensics.Dir) store {
+func (s store) snapshot(d *read.Dir) store {
 	result := s.sibling()
-	_, err := d.Snapshot(s.Context(), &snapshot.Dir{From: snapshot.Home{Dir: s.dir}, Path: result.dir}, func(f finding.Finding) { s.Error(f) })
+	_, err := backup.Run(s.Context(), d, &snapshot.Dir{From: snapshot.Home{Dir: s.dir}, Path: result.dir}, func(f finding.Finding) { s.Error(f) })
 	require.NoError(s, err)
 	return result
 }
@@ -74,7 +76,7 @@ func TestRepairsOfTheCommitLogKeepTheArchives(t *testing.T) {
 	for name, segment := range map[string]string{golden.Compacted: "commitlog/00000000000000049152", golden.Tiered: "commitlog/00000000000000032768"} {
 		s := unpack(t, name)
 		want, made := s.served(), store{T: t, dir: golden.TempDir(t)}.fs()
-		_, err := s.inspect().Rebuild(t.Context(), made, rebuild.Options{Queues: true}, func(finding.Finding) {})
+		_, err := rebuild.Run(t.Context(), s.inspect(), made, rebuild.Options{Queues: true}, func(finding.Finding) {})
 		require.NoError(t, err)
 		s.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Swap(t.Context(), made) })
 		require.Empty(t, s.faults())
@@ -148,11 +150,11 @@ func TestEveryFileIsExplained(t *testing.T) {
 	var seen strings.Builder
 	for _, s := range []store{ours, unpack(t, golden.Tiered)} {
 		d := s.inspect()
-		require.NoError(t, fs.WalkDir(d.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		require.NoError(t, fs.WalkDir(d.FS, ".", func(name string, e fs.DirEntry, err error) error {
 			info, _ := e.Info()
 			if !e.IsDir() && (strings.HasPrefix(name, "tiered") || strings.HasPrefix(name, compactlog.Root)) {
 				for _, at := range []int64{0, 30, info.Size() - 40, info.Size() - 1} {
-					x, err := d.Explain(name, at)
+					x, err := explain.Byte(d, name, at)
 					require.NoError(t, err)
 					require.NotEqual(t, -1, x.Field, x)
 					fmt.Fprintln(&seen, x.What, x.Notes)
@@ -167,7 +169,7 @@ func TestEveryFileIsExplained(t *testing.T) {
 	require.NotContains(t, seen.String(), "no record starts")
 	s := unpack(t, golden.Tiered).outside("tiered")
 	for _, prefix := range []string{".", s.tiered} {
-		x, err := s.inspect().Explain(prefix+strings.TrimPrefix(uploaded(tiered.Units, 500), "tiered"), 0)
+		x, err := explain.Byte(s.inspect(), prefix+strings.TrimPrefix(uploaded(tiered.Units, 500), "tiered"), 0)
 		require.NoError(t, err)
 		require.Contains(t, x.Notes[0], "AmberOrders/0/25,")
 	}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -103,8 +103,8 @@ func (f *interrupted) Open(name string) (fs.File, error) {
 	return f.FS.Open(name)
 }
 
-func (s store) requireNoAlarm(d *forensics.Dir) {
-	for f, err := range d.Check(s.Context(), check.Options{}) {
+func (s store) requireNoAlarm(d *read.Dir) {
+	for f, err := range check.Run(s.Context(), d, check.Options{}) {
 		require.NotContains(s, fmt.Sprint(err), compactlog.Root+"/")
 		require.False(s, f.Severity != finding.Info && strings.HasPrefix(f.File, compactlog.Root), f)
 	}
@@ -115,7 +115,7 @@ func TestARoundAtAnyMomentOfASnapshotOrCheck(t *testing.T) {
 	w := newWriter(t, rocketstore.Options{})
 	for at, reached := 0, true; reached; at += 7 {
 		files := &interrupted{os.DirFS(w.dir), at, func() { w.work(1 + at%window) }}
-		d, err := forensics.Open(files)
+		d, err := read.Open(files)
 		require.NoError(t, err)
 		steps := w.steps.Load()
 		backup := w.snapshot(d)

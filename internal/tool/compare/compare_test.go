@@ -12,8 +12,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/compare"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -25,27 +26,27 @@ type sent struct {
 	body                        string
 }
 
-func logOf(t require.TestingT, messages []sent) *forensics.Dir {
+func logOf(t require.TestingT, messages []sent) *read.Dir {
 	var log []byte
 	for _, m := range messages {
 		r := commitlog.Record{
 			Magic: commitlog.MagicV1, Topic: []byte("T"), QueueOffset: m.queueOffset, PhysicalOffset: int64(len(log)),
 			BornTimestamp: m.number, StoreTimestamp: m.stored, Properties: fmt.Appendf(nil, "UNIQ_KEY\x01%d\x02", m.number),
 		}
-		log = append(log, forensics.WithPlainBody(&r, []byte(m.body))...)
+		log = append(log, read.WithPlainBody(&r, []byte(m.body))...)
 	}
 	log = append(log, make([]byte, 1<<16-len(log))...)
-	d, err := forensics.Open(fstest.MapFS{"commitlog/00000000000000000000": {Data: log}})
+	d, err := read.Open(fstest.MapFS{"commitlog/00000000000000000000": {Data: log}})
 	require.NoError(t, err)
 	return d
 }
 
-func compared(t *testing.T, first, second *forensics.Dir, limit int, visit func(compare.Difference)) ([2]compare.Summary, error) {
+func compared(t *testing.T, first, second *read.Dir, limit int, visit func(compare.Difference)) ([2]compare.Summary, error) {
 	all, err := selection.Spec{}.Compile(nil)
 	require.NoError(t, err)
-	store := func(d *forensics.Dir) compare.Store {
+	store := func(d *read.Dir) compare.Store {
 		report := func(f finding.Finding) { t.Error(f) }
-		removals, err := d.Catalog(t.Context(), report)
+		removals, err := removal.ReadCatalog(t.Context(), d, report)
 		require.NoError(t, err)
 		return compare.Store{Dir: d, Removals: removals, Report: report}
 	}
@@ -117,7 +118,7 @@ func TestALongLagNeedsOneRound(t *testing.T) {
 
 func TestADifferenceThatExpiresDuringTheComparisonIsAnError(t *testing.T) {
 	second := golden.Unpack(t, "rocketmq-4.9.7/clean")
-	d, err := forensics.Open(os.DirFS(second))
+	d, err := read.Open(os.DirFS(second))
 	require.NoError(t, err)
 	_, err = compared(t, logOf(t, []sent{{1, 0, 1, "x"}}), d, 0, func(d compare.Difference) {
 		if d.Side == 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -28,7 +28,7 @@ func keyOf(r *commitlog.Record) key {
 	if len(sender) == 0 {
 		sender = r.BornHost.Addr.AsSlice()
 	}
-	body, err := forensics.PlainBody(r)
+	body, err := read.PlainBody(r)
 	if err != nil { // the stored bytes can still be compared
 		body = r.Body
 	}

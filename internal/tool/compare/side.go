@@ -6,10 +6,10 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -19,8 +19,8 @@ import (
 
 // Store is one of the two stores.
 type Store struct {
-	Dir      *forensics.Dir
-	Removals *forensics.Catalog
+	Dir      *read.Dir
+	Removals *removal.Catalog
 	Report   func(finding.Finding) // receives the damage in its log, once
 }
 
@@ -63,7 +63,7 @@ func ignore(finding.Finding) {}
 func newSide(s Store, chosen *selection.Selection) (*side, error) {
 	segments, _, err := s.Dir.Segments(ignore) // the walk reports the findings
 	return &side{
-		Store: s, chosen: chosen, deleted: s.Dir.DeletedByRocketMQ(s.Report), born: map[string]*span{},
+		Store: s, chosen: chosen, deleted: s.Dir.Deleted(s.Report).Has, born: map[string]*span{},
 		beginsLate: len(segments) > 0 && segments[0].Start > 0,
 	}, err
 }
@@ -79,7 +79,7 @@ func (s *side) walk(ctx context.Context) iter.Seq2[entry, error] {
 		defer batches.Close()
 		var r read.LogRecord // declared here, so that it is allocated once
 		var err error
-		for r, err = range s.Dir.WithArchived(ctx, s.Dir.Log(ctx, limits, report), find.ArchiveOptions{ByTime: true}, report) {
+		for r, err = range find.WithArchived(ctx, s.Dir, s.Dir.Log(ctx, limits, report), find.ArchiveOptions{ByTime: true}, report) {
 			var batch read.Batch
 			if err == nil {
 				batch, err = batches.Of(&r)
@@ -105,12 +105,12 @@ func (s *side) yieldMessages(ctx context.Context, f *find.Filter, r *read.LogRec
 		return true
 	}
 	if !r.SysFlag.Has(message.FlagInnerBatch) {
-		return !s.Dir.Match(f, r) || yield(s.surveyMessage(entry{r, r}), nil)
+		return !find.Match(s.Dir, f, r) || yield(s.surveyMessage(entry{r, r}), nil)
 	}
-	inner := s.Dir.Messages(f, r)
+	inner := find.Messages(s.Dir, f, r)
 	if len(inner) == 1 && !inner[0].InBatch { // the id of a batch selects all its messages
 		s.chosen.CountKeys(&r.Record)
-		inner = s.Dir.Messages(&find.Filter{}, r)
+		inner = find.Messages(s.Dir, &find.Filter{}, r)
 	}
 	for i := range inner {
 		if !yield(s.surveyMessage(entry{&inner[i], r}), nil) {

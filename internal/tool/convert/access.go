@@ -27,7 +27,7 @@ func (c *conversion) writeAccess(context.Context) error {
 		return err
 	}
 	text := c.readSecret(layout.AccessRules) // our broker may have edited it
-	switch found, err := access.Read(mappedfile.IOFS(c.source.FS())); {
+	switch found, err := access.Read(mappedfile.IOFS(c.source.FS)); {
 	case err != nil:
 		c.lostf("%v", err)
 	case text != nil:
@@ -53,7 +53,7 @@ func (c *conversion) writeAccess(context.Context) error {
 }
 
 func (c *conversion) copyAccessDatabase(dir string) error {
-	entries, _ := fs.ReadDir(c.source.FS(), dir) // access.Read reports the error
+	entries, _ := fs.ReadDir(c.source.FS, dir) // access.Read reports the error
 	if len(entries) == 0 || !c.targetIs5() {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (c *conversion) copyAccessDatabase(dir string) error {
 
 // readSecret returns a file of the source, or nil. It lists one that cannot be read.
 func (c *conversion) readSecret(name string) (content []byte) {
-	f, err := c.source.FS().Open(name)
+	f, err := c.source.FS.Open(name)
 	if err == nil {
 		content, err = safefile.ReadAll(name, f, 0, layout.Limit(name))
 		_ = f.Close() // only read

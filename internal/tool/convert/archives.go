@@ -19,7 +19,7 @@ import (
 func (c *conversion) leaves5() bool { return !c.targetIs5() && c.deriver.Dialect.Name != c.rules.Name }
 
 func (c *conversion) reportCompacted(context.Context) error {
-	topics, _ := compacted.Topics(mappedfile.IOFS(c.source.FS())) // copying the files reports an error
+	topics, _ := compacted.Topics(mappedfile.IOFS(c.source.FS)) // copying the files reports an error
 	names := strings.Join(topics, ", ")
 	switch {
 	case len(topics) == 0:

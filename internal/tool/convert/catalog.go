@@ -6,21 +6,21 @@ import (
 	"iter"
 	"os"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 )
 
 // compareCatalogs lists the values and removals that have another effect in the result.
 func (c *conversion) compareCatalogs(ctx context.Context) error {
-	source, err := c.source.Catalog(ctx, ignore)
+	source, err := removal.ReadCatalog(ctx, c.source, ignore)
 	if err != nil || source.Last.Next == 0 {
 		return err
 	}
-	dir, err := forensics.Open(os.DirFS(c.dir))
+	dir, err := read.Open(os.DirFS(c.dir))
 	if err != nil {
 		return err
 	}
-	result, err := dir.Catalog(ctx, ignore)
+	result, err := removal.ReadCatalog(ctx, dir, ignore)
 	if err != nil {
 		return err
 	}

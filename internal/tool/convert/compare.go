@@ -9,7 +9,6 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -53,14 +52,14 @@ func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Tab
 
 // compare reads the result back, compares its records with the source, and checks the other files against its log.
 func (c *conversion) compare(ctx context.Context) error {
-	result, err := forensics.Open(os.DirFS(c.dir))
+	result, err := read.Open(os.DirFS(c.dir))
 	if err != nil {
 		return err
 	}
 	if err := c.compareLogs(ctx, result); err != nil {
 		return err
 	}
-	for f, err := range result.Check(ctx, check.Options{}) {
+	for f, err := range check.Run(ctx, result, check.Options{}) {
 		if err != nil {
 			return err
 		}
@@ -74,7 +73,7 @@ func (c *conversion) compare(ctx context.Context) error {
 
 var errDiffers = errors.New("the result differs from the source; if a broker is writing to the source, stop it")
 
-func (c *conversion) compareLogs(ctx context.Context, result *forensics.Dir) error {
+func (c *conversion) compareLogs(ctx context.Context, result *read.Dir) error {
 	next, stop := iter.Pull2(result.Log(ctx, read.LogRange{}, ignore))
 	defer stop()
 	var wantBytes, gotBytes []byte

@@ -19,7 +19,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
@@ -61,7 +60,7 @@ type Report struct {
 
 // Store converts source into the new directory dir and compares the two. Stop the source's broker first. The directory
 // appears only when it is complete and durable; until then its name ends in ".partial". Only its owner can read it.
-func Store(ctx context.Context, source *forensics.Dir, dir string, o *Options) (*Report, error) {
+func Store(ctx context.Context, source *read.Dir, dir string, o *Options) (*Report, error) {
 	c := &conversion{source: source, report: Report{Lost: []string{}, Notes: []string{}}}
 	if o != nil {
 		c.opts = *o
@@ -124,7 +123,7 @@ const (
 
 // conversion is one run of Store.
 type conversion struct {
-	source  *forensics.Dir
+	source  *read.Dir
 	opts    Options
 	deriver *derive.Deriver
 	report  Report

@@ -21,8 +21,9 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -32,9 +33,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-func open(t *testing.T, dir string) *forensics.Dir {
+func open(t *testing.T, dir string) *read.Dir {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	return d
 }
@@ -153,7 +154,7 @@ func TestEveryModeBecomesAPlainStoreOfEitherLine(t *testing.T) {
 					require.Empty(t, report.Lost)
 				}
 				require.Equal(t, want.Raw.DLedger != nil, report.Moved)
-				id, err := open(t, dir).Identify(t.Context())
+				id, err := identify.Run(t.Context(), open(t, dir))
 				require.NoError(t, err)
 				require.Equal(t, line, id.Dialect, id.Why)
 				require.Len(t, want.Raw.CommitLog.Records, int(report.Records))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -19,7 +20,7 @@ import (
 
 // readJobs reads the source's jobs. The comparison at the end reports the files that cannot be read.
 func (c *conversion) readJobs(ctx context.Context) (err error) {
-	if c.jobs, err = pops.Of(ctx, c.source, pops.InLog); err != nil {
+	if c.jobs, err = timers.Jobs(ctx, c.source, pops.InLog); err != nil {
 		c.jobs = new(pops.State)
 		c.lostf("the state of POP consumers could not be read: %v", err)
 	}
@@ -95,7 +96,7 @@ func (c *conversion) addJobs(add func(*message.Message) error) error {
 // brokerNames returns the names that RocketMQ must find in a check point. A broker lists a topic for each, except in config/rdb.
 func (c *conversion) brokerNames() (cluster, broker string) {
 	var topics config.Topics
-	_, _ = config.Load(mappedfile.IOFS(c.source.FS()), &topics) // writeSettings reports errors
+	_, _ = config.Load(mappedfile.IOFS(c.source.FS), &topics) // writeSettings reports errors
 	for topic := range topics.Table.All() {
 		if name, ok := strings.CutPrefix(topic, names.RevivePrefix); ok {
 			cluster = name

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
@@ -59,9 +60,9 @@ func TestExactlyTheOpenJobsOfKVStoreComeAgain(t *testing.T) {
 	dir, report := run(t, source, convert.Options{})
 	require.Empty(t, report.Lost)
 	require.NoDirExists(t, filepath.Join(dir, layout.PopDatabase))
-	before, err := open(t, source).Waiting(t.Context())
+	before, err := timers.ReadWaiting(t.Context(), open(t, source))
 	require.NoError(t, err)
-	after, err := open(t, dir).Waiting(t.Context())
+	after, err := timers.ReadWaiting(t.Context(), open(t, dir))
 	require.NoError(t, err)
 	require.Equal(t, before, after, "the deadlines stay")
 	require.Equal(t, map[string]int{"job1": 2, "job3": 2, "job4": 2, "job5": 1, "job6": 1, "job7": 1}, receiveAll(t, dir, "Jobs", "workers"))
@@ -172,7 +173,7 @@ func TestWhichMessagesKVStoreShowsAsReceived(t *testing.T) {
 		}
 		write(t, source, layout.ConsumerOffsets, "{"+tt.offsets+"}")
 		writeKilledDatabase(t, source, layout.PopDatabase, tt.keys)
-		jobs, err := pops.Of(t.Context(), open(t, source), pops.InQueues)
+		jobs, err := timers.Jobs(t.Context(), open(t, source), pops.InQueues)
 		require.NoError(t, err)
 		require.Empty(t, jobs.Unreadable)
 		require.Equal(t, tt.want, jobs.Queues[pops.QueueKeyOf("Jobs", "workers", 0)].Popped, name)

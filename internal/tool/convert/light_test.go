@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -40,13 +40,13 @@ func TestALiteTopicThatHasBegunAgainKeepsItsNewMessage(t *testing.T) {
 		_, offset, _ := bytes.Cut(b[at:], []byte(message.PropertyMultiQueueOffset+"\x01"))
 		offset[0] = '0'
 	})
-	source, err := forensics.Open(os.DirFS(dir))
+	source, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	done, err := convert.Store(t.Context(), source, plain, nil)
 	require.NoError(t, err)
 	require.Empty(t, done.Lost)
 	rebuilt := memfs.New()
-	_, err = source.Rebuild(t.Context(), rebuilt, rebuild.Options{Queues: true}, func(finding.Finding) {})
+	_, err = rebuild.Run(t.Context(), source, rebuilt, rebuild.Options{Queues: true}, func(finding.Finding) {})
 	require.NoError(t, err)
 	want, err := os.ReadFile(filepath.Join(dir, units))
 	require.NoError(t, err)

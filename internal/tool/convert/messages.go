@@ -218,7 +218,7 @@ func (c *conversion) keepExpiredQueues(queues *consumequeue.Table) error {
 // keepEnds appends fillers to the queues whose last messages are lost, where their offsets must not be used again.
 func (c *conversion) keepEnds(ctx context.Context, queues *consumequeue.Table) error {
 	var offsets config.ConsumerOffsets
-	_, _ = config.Load(mappedfile.IOFS(c.source.FS()), &offsets) // writeSettings reports errors
+	_, _ = config.Load(mappedfile.IOFS(c.source.FS), &offsets) // writeSettings reports errors
 	if err := c.source.ApplyBatchOffsets(ctx, &offsets); err != nil {
 		return err
 	}

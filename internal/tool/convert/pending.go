@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -21,7 +21,7 @@ import (
 
 // side is the source or the result, for a comparison of their pending messages.
 type side struct {
-	dir     *forensics.Dir
+	dir     *read.Dir
 	tables  *pending.Tables
 	jobs    *pops.State
 	before  int64                 // the records from this physical offset on do not count
@@ -74,10 +74,10 @@ func (c *conversion) pendingInSource(ctx context.Context) (*side, error) {
 
 func (c *conversion) pendingInResult(ctx context.Context) (_ *side, err error) {
 	s := &side{before: math.MaxInt64, ends: map[names.Queue]int64{}}
-	if s.dir, err = forensics.Open(os.DirFS(c.dir)); err != nil {
+	if s.dir, err = read.Open(os.DirFS(c.dir)); err != nil {
 		return nil, err
 	}
-	if s.jobs, err = pops.Of(ctx, s.dir, pops.InQueues); err != nil {
+	if s.jobs, err = timers.Jobs(ctx, s.dir, pops.InQueues); err != nil {
 		return nil, err
 	}
 	for u, err := range s.dir.Queues(ctx, read.QueueFilter{}, ignore) {

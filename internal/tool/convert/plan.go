@@ -92,7 +92,7 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 
 // readMarker loads the source's marker. It has the sizes of files that are missing or cut short.
 func (c *conversion) readMarker() {
-	fsys := mappedfile.IOFS(c.source.FS())
+	fsys := mappedfile.IOFS(c.source.FS)
 	marker, err := ownfile.LoadMarker(fsys)
 	if err != nil {
 		return
@@ -162,7 +162,7 @@ func (c *conversion) keeps(r *read.LogRecord) bool {
 func (c *conversion) surveyLog(ctx context.Context) error {
 	next := c.logStart
 	c.report.Moved = c.logStart%c.sizes.CommitLog != 0
-	batches, isDeleted := c.source.BatchFinder(), c.source.DeletedByRocketMQ(c.reportLogFinding)
+	batches, isDeleted := c.source.BatchFinder(), c.source.Deleted(c.reportLogFinding).Has
 	defer batches.Close()
 	for r, err := range c.source.Log(ctx, read.LogRange{}, c.reportLogFinding) {
 		if err != nil {

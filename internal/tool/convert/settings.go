@@ -24,7 +24,7 @@ import (
 
 // writeSettings copies the files under config and adapts them to the result.
 func (c *conversion) writeSettings(ctx context.Context) error {
-	entries, err := volume.ReadDir(c.source.FS(), layout.Config)
+	entries, err := volume.ReadDir(c.source.FS, layout.Config)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -104,7 +104,7 @@ func (c *conversion) load(t config.Table) bool {
 
 // reportMember lists a setting that only 5.x knows, if a file has values under the given path.
 func (c *conversion) reportMember(file, prefix, what string) {
-	f, err := c.source.FS().Open(file)
+	f, err := c.source.FS.Open(file)
 	if err != nil {
 		return // copySetting has reported the error
 	}

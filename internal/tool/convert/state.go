@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
@@ -28,13 +27,13 @@ import (
 
 // copyState handles everything in the source's root apart from log, queues, index and settings.
 func (c *conversion) copyState(ctx context.Context) error {
-	waiting, err := c.source.Waiting(ctx)
+	waiting, err := timers.ReadWaiting(ctx, c.source)
 	if err != nil {
 		c.lostf("the state of timers and POP consumers could not be read: %v", err)
 		waiting = &timers.Waiting{}
 	}
 	c.reportWaiting(waiting)
-	entries, err := fs.ReadDir(c.source.FS(), ".")
+	entries, err := fs.ReadDir(c.source.FS, ".")
 	if err != nil {
 		return err
 	}
@@ -118,7 +117,7 @@ func (c *conversion) shouldCopy(name string) bool {
 
 // holdsData reports whether a folder may have segments or a database at any depth.
 func (c *conversion) holdsData(dir string) (found bool) {
-	err := fs.WalkDir(c.source.FS(), dir, func(name string, _ fs.DirEntry, err error) error {
+	err := fs.WalkDir(c.source.FS, dir, func(name string, _ fs.DirEntry, err error) error {
 		_, isSegment := mappedfile.ParseSegmentName(path.Base(name))
 		found = found || isSegment || rocksdb.Marks(path.Base(name))
 		return err
@@ -130,7 +129,7 @@ var errUnreadable = errors.New("cannot be read")
 
 // copyTree copies a file, or the files under a folder.
 func (c *conversion) copyTree(ctx context.Context, root string) error {
-	return fs.WalkDir(c.source.FS(), root, func(name string, e fs.DirEntry, err error) error {
+	return fs.WalkDir(c.source.FS, root, func(name string, e fs.DirEntry, err error) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -149,7 +148,7 @@ func (c *conversion) copyTree(ctx context.Context, root string) error {
 
 // copyFile copies a file and leaves holes for zeros.
 func (c *conversion) copyFile(name string) error {
-	from, err := c.source.FS().Open(name)
+	from, err := c.source.FS.Open(name)
 	if err != nil {
 		return fmt.Errorf("%s %w: %w", name, errUnreadable, err)
 	}
@@ -180,14 +179,14 @@ func (c *conversion) writeTimers(ctx context.Context) error {
 		return nil
 	}
 	lost := func(f finding.Finding) { c.lostf("%s: %s", f.File, f.Text) }
-	if _, err := c.source.RebuildTimers(ctx, c.target, lost); err != nil {
+	if _, err := timers.Rebuild(ctx, c.source, c.target, lost); err != nil {
 		c.lostf("the timer's progress, so timed messages may arrive a second time: %v", err)
 	} else if !c.report.Moved && !c.opts.DropUncommitted && c.added == 0 {
 		return nil
 	}
-	result, err := forensics.Open(os.DirFS(c.dir))
+	result, err := read.Open(os.DirFS(c.dir))
 	if err == nil {
-		_, err = result.RebuildTimers(ctx, c.target, lost)
+		_, err = timers.Rebuild(ctx, result, c.target, lost)
 	}
 	return err
 }

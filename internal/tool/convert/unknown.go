@@ -18,7 +18,7 @@ import (
 // reportUnknown lists a file or folder that may hold state of which we know nothing. fate says what becomes of it.
 func (c *conversion) reportUnknown(name, fate string) {
 	empty := true
-	err := fs.WalkDir(c.source.FS(), name, func(_ string, e fs.DirEntry, err error) error {
+	err := fs.WalkDir(c.source.FS, name, func(_ string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			info, err := e.Info()
 			empty = empty && err == nil && info.Size() == 0
@@ -59,7 +59,7 @@ func (c *conversion) reportUnread(ctx context.Context) error {
 
 // reportOthers lists the entries of a folder that do not belong there.
 func (c *conversion) reportOthers(dir string, belongs func(name string) bool) {
-	entries, _ := volume.ReadDir(c.source.FS(), dir) // most stores lack most folders
+	entries, _ := volume.ReadDir(c.source.FS, dir) // most stores lack most folders
 	for _, e := range entries {
 		if name := path.Join(dir, e.Name()); !belongs(e.Name()) && !layout.Of(name).Is(layout.Transient) {
 			c.reportUnknown(name, "left out")
@@ -74,11 +74,11 @@ func (c *conversion) uses(dir string) bool {
 
 // reportFamilies lists a database that cannot be opened, and its unknown column families.
 func (c *conversion) reportFamilies(place layout.Database) {
-	entries, _ := fs.ReadDir(c.source.FS(), place.Name)
+	entries, _ := fs.ReadDir(c.source.FS, place.Name)
 	if !c.uses(place.Name) && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !e.IsDir() && rocksdb.Marks(e.Name()) }) {
 		return
 	}
-	db, err := rocksdb.Open(mappedfile.IOFS(c.source.FS()), place.Name)
+	db, err := rocksdb.Open(mappedfile.IOFS(c.source.FS), place.Name)
 	if err != nil {
 		c.lostf("the %s in %s cannot be read: %v", place.What, place.Name, err)
 		return

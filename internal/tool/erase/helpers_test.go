@@ -18,7 +18,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -93,7 +92,7 @@ func grep(t *testing.T, fsys mappedfile.FS, text string) (names []string) {
 
 func logOf(t *testing.T, files fs.FS) (records []record) {
 	t.Helper()
-	d, err := forensics.Open(files)
+	d, err := read.Open(files)
 	require.NoError(t, err)
 	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
@@ -104,9 +103,9 @@ func logOf(t *testing.T, files fs.FS) (records []record) {
 
 func findingsOf(t *testing.T, files fs.FS) (kinds []finding.Kind) {
 	t.Helper()
-	d, err := forensics.Open(files)
+	d, err := read.Open(files)
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		kinds = append(kinds, f.Kind)
 	}

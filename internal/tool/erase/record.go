@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -96,7 +96,7 @@ func kindOf(r *record) string {
 
 // plainBody returns the decompressed body, or else the stored one.
 func plainBody(r *record) []byte {
-	if b, err := forensics.PlainBody(r); err == nil {
+	if b, err := read.PlainBody(r); err == nil {
 		return b
 	}
 	return r.Body

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -27,12 +27,12 @@ import (
 
 // Lister describes the records of one store. One goroutine at a time may use it.
 type Lister struct {
-	Dir      *forensics.Dir     // nil for records from outside a store
-	Removals *forensics.Catalog // may be nil
-	BodyForm string             // the value of --body; empty omits bodies
-	Bodies   *body.Reader       // for the form "decoded"
-	Columns  *where.Columns     // the value of --column; may be nil
-	Trouble  func(error)        // for the plain forms: receives why a body cannot be decompressed
+	Dir      *read.Dir        // nil for records from outside a store
+	Removals *removal.Catalog // may be nil
+	BodyForm string           // the value of --body; empty omits bodies
+	Bodies   *body.Reader     // for the form "decoded"
+	Columns  *where.Columns   // the value of --column; may be nil
+	Trouble  func(error)      // for the plain forms: receives why a body cannot be decompressed
 
 	undecoded      int64 // bodies that were listed as bytes
 	firstUndecoded error
@@ -153,14 +153,14 @@ func (l *Lister) Body(r *read.LogRecord) []byte {
 			b = l.decode(r.Record)
 		}
 	case "plain", "plain-base64":
-		plain, err := forensics.PlainBody(&r.Record)
+		plain, err := read.PlainBody(&r.Record)
 		if err == nil {
 			b = plain
 		} else if r.Damaged == "" {
 			l.Trouble(fmt.Errorf("record at %s, its body is printed as stored: %w", transfer.PlaceOf(&r.Record), err))
 		}
 	case "redacted":
-		b = forensics.RedactedBody(b)
+		b = read.RedactedBody(b)
 	}
 	if l.BodyForm == "base64" || l.BodyForm == "plain-base64" {
 		return base64.StdEncoding.AppendEncode(nil, b)

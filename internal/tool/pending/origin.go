@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/consumption"
@@ -24,7 +23,7 @@ type Tables struct {
 }
 
 // LoadTables reads the tables of a store. It reports one that cannot be read, and leaves it empty.
-func LoadTables(d *forensics.Dir, report func(finding.Finding)) *Tables {
+func LoadTables(d *read.Dir, report func(finding.Finding)) *Tables {
 	t := &Tables{}
 	loadTable(d, &t.Offsets, report)
 	loadTable(d, &t.Topics, report)
@@ -32,8 +31,8 @@ func LoadTables(d *forensics.Dir, report func(finding.Finding)) *Tables {
 	return t
 }
 
-func loadTable(d *forensics.Dir, t config.Table, report func(finding.Finding)) {
-	notice, err := config.Load(mappedfile.IOFS(d.FS()), t)
+func loadTable(d *read.Dir, t config.Table, report func(finding.Finding)) {
+	notice, err := config.Load(mappedfile.IOFS(d.FS), t)
 	if notice != nil {
 		report(finding.Finding{Kind: finding.BackupInUse, Severity: finding.Warning, File: notice.File, Text: notice.Text})
 	}

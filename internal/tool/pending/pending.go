@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -93,7 +92,7 @@ var errStopped = errors.New("stopped")
 
 // List yields the unfinished messages in log order, archived ones first and those of light queues last. A message appears once for each group that
 // has it open. List reports damage and state that it cannot read, and continues. An error ends the list.
-func List(ctx context.Context, d *forensics.Dir, q Query, report func(finding.Finding)) iter.Seq2[Item, error] {
+func List(ctx context.Context, d *read.Dir, q Query, report func(finding.Finding)) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		l := &lister{dir: d, query: q, report: report, yield: yield}
 		if err := l.run(ctx); err != nil && !errors.Is(err, errStopped) {
@@ -104,7 +103,7 @@ func List(ctx context.Context, d *forensics.Dir, q Query, report func(finding.Fi
 
 // lister is one run of List.
 type lister struct {
-	dir    *forensics.Dir
+	dir    *read.Dir
 	query  Query
 	report func(finding.Finding)
 	yield  func(Item, error) bool
@@ -154,18 +153,18 @@ func (l *lister) records(ctx context.Context) iter.Seq2[read.LogRecord, error] {
 		}
 	}
 	o := find.ArchiveOptions{Filter: find.Filter{OneOf: [][]find.Filter{ofGroups}}, Range: l.query.Range, Progress: l.query.Archived}
-	return l.dir.WithArchived(ctx, log, o, l.report)
+	return find.WithArchived(ctx, l.dir, log, o, l.report)
 }
 
 func ignore(finding.Finding) {}
 
 // Walk visits the intact records of a range until visit fails. It stops before an unfinished atomic batch.
-func Walk(ctx context.Context, d *forensics.Dir, span read.LogRange, report func(finding.Finding), visit func(*read.LogRecord) error) error {
+func Walk(ctx context.Context, d *read.Dir, span read.LogRange, report func(finding.Finding), visit func(*read.LogRecord) error) error {
 	return WalkOver(ctx, d, d.Log(ctx, span, report), visit)
 }
 
 // WalkOver is [Walk] for the given records of d.
-func WalkOver(ctx context.Context, d *forensics.Dir, records iter.Seq2[read.LogRecord, error], visit func(*read.LogRecord) error) error {
+func WalkOver(ctx context.Context, d *read.Dir, records iter.Seq2[read.LogRecord, error], visit func(*read.LogRecord) error) error {
 	batches := d.BatchFinder()
 	defer batches.Close()
 	var r read.LogRecord // declared here, so that it is allocated once
@@ -208,7 +207,7 @@ func (l *lister) emit(it Item, r *read.LogRecord) error {
 	if it.Kind == Transaction {
 		l.view.SysFlag = r.SysFlag.WithTransaction(message.FlagPrepared)
 	}
-	if !l.dir.Match(&q.Filter, &l.view) {
+	if !find.Match(l.dir, &q.Filter, &l.view) {
 		return nil
 	}
 	it.Keys = slices.AppendSeq([]string{}, message.Keys(property(r, message.PropertyKeys)))

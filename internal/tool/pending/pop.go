@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -37,7 +38,7 @@ func (l *lister) collectPops(ctx context.Context) {
 	} else if !l.hasPopFiles() {
 		return
 	}
-	jobs, err := pops.Of(ctx, l.dir, where)
+	jobs, err := timers.Jobs(ctx, l.dir, where)
 	if err != nil {
 		if ctx.Err() == nil {
 			l.report(unreadable(recovery.CommitLogDir, "popped messages are missing from the list", err))
@@ -64,7 +65,7 @@ func (l *lister) collectPops(ctx context.Context) {
 // hasPopFiles reports whether the store may have POP state outside its log.
 func (l *lister) hasPopFiles() bool {
 	return slices.ContainsFunc([]string{layout.PopDatabase, revive.OrderFile, revive.OrderFile + ".bak"}, func(name string) bool {
-		_, err := fs.Stat(l.dir.FS(), name)
+		_, err := fs.Stat(l.dir.FS, name)
 		return !errors.Is(err, fs.ErrNotExist)
 	})
 }
@@ -138,7 +139,7 @@ func (l *lister) visitArchivedPops(ctx context.Context, topic string) error {
 	if f.ToQueueOffset == 0 {
 		return nil
 	}
-	for r, err := range l.dir.WithArchived(ctx, nil, find.ArchiveOptions{Filter: f, OlderOnly: true}, l.report) {
+	for r, err := range find.WithArchived(ctx, l.dir, nil, find.ArchiveOptions{Filter: f, OlderOnly: true}, l.report) {
 		if err == nil && r.Damaged == "" {
 			err = l.visitPopped(&r)
 		}

@@ -8,8 +8,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -20,7 +21,7 @@ import (
 // state is what the first pass learns.
 type state struct {
 	*Tables
-	removals *forensics.Catalog
+	removals *removal.Catalog
 	deriver  *derive.Deriver
 	deleted  func(*commitlog.Record) bool // by RocketMQ, with its topic
 
@@ -41,7 +42,7 @@ func (l *lister) readState(ctx context.Context) (err error) {
 		Tables: LoadTables(l.dir, l.report), transactions: map[int64]bool{},
 		jobs: new(pops.State), popped: map[string]map[position]map[string]*pops.Job{},
 	}
-	deleted := l.dir.DeletedByRocketMQ(l.report)
+	deleted := l.dir.Deleted(l.report).Has
 	l.deleted = func(r *commitlog.Record) bool { return deleted(ctx, r) }
 	var delays config.DelayOffsets
 	loadTable(l.dir, &delays, l.report)
@@ -51,7 +52,7 @@ func (l *lister) readState(ctx context.Context) (err error) {
 	if err := l.dir.ApplyBatchOffsets(ctx, &l.Offsets); err != nil {
 		return err
 	}
-	if l.removals, err = l.dir.Catalog(ctx, l.report); err != nil {
+	if l.removals, err = removal.ReadCatalog(ctx, l.dir, l.report); err != nil {
 		return err
 	}
 	if err := Walk(ctx, l.dir, read.LogRange{}, l.report, func(r *read.LogRecord) error { l.survey(ctx, r); return nil }); err != nil {
@@ -124,7 +125,7 @@ func (l *lister) surveyTimer(ctx context.Context, r *read.LogRecord) {
 	}
 	if l.timerFinished == nil {
 		var err error
-		if l.timerFinished, err = l.dir.FinishedTimers(ctx, r.PhysicalOffset); err != nil {
+		if l.timerFinished, err = timers.Finished(ctx, l.dir, r.PhysicalOffset); err != nil {
 			l.timerFinished = func(*commitlog.Record) bool { return true }
 			if ctx.Err() == nil {
 				l.report(unreadable(r.File, "timers are missing from the list", err))

@@ -39,7 +39,7 @@ func (l *lister) visit(r *read.LogRecord) error {
 		return l.visitPopped(r)
 	case len(l.popped[string(r.Topic)]) == 0:
 	case r.SysFlag.Has(message.FlagInnerBatch):
-		for _, m := range l.dir.Messages(&find.Filter{}, r) {
+		for _, m := range find.Messages(l.dir, &find.Filter{}, r) {
 			if err := l.visitPopped(&m); err != nil {
 				return err
 			}

@@ -5,8 +5,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -26,13 +28,13 @@ func Destination(r *read.LogRecord) (topic []byte, queue int32, held bool) {
 // Waiting tells whether single records of the [names.HoldingTopics] still wait. Unlike [List], it reads each kind of state only when
 // a record needs it. A record whose state cannot be read counts as waiting; List reports the reason.
 type Waiting struct {
-	dir      *forensics.Dir
-	removals *forensics.Catalog
+	dir      *read.Dir
+	removals *removal.Catalog
 	finished map[string]func(*commitlog.Record) bool // by kind
 }
 
 // NewWaiting returns a Waiting for a store.
-func NewWaiting(d *forensics.Dir) *Waiting {
+func NewWaiting(d *read.Dir) *Waiting {
 	return &Waiting{dir: d, finished: map[string]func(*commitlog.Record) bool{}}
 }
 
@@ -49,7 +51,7 @@ func (w *Waiting) Kind(ctx context.Context, r *read.LogRecord) string {
 		kind = Timer
 	}
 	if w.removals == nil {
-		w.removals, _ = w.dir.Catalog(ctx, ignore)
+		w.removals, _ = removal.ReadCatalog(ctx, w.dir, ignore)
 	}
 	finished, known := w.finished[kind]
 	if !known {
@@ -70,7 +72,7 @@ func (w *Waiting) load(ctx context.Context, kind string, from int64) (finished f
 	var err error
 	switch kind {
 	case Timer:
-		finished, err = w.dir.FinishedTimers(ctx, from)
+		finished, err = timers.Finished(ctx, w.dir, from)
 	case Delay:
 		var delays config.DelayOffsets
 		loadTable(w.dir, &delays, ignore)
@@ -86,8 +88,8 @@ func (w *Waiting) load(ctx context.Context, kind string, from int64) (finished f
 }
 
 // addOpenHalves adds the physical offsets of the half messages that are neither committed nor rolled back.
-func addOpenHalves(ctx context.Context, d *forensics.Dir, open map[int64]bool) error {
-	for t, err := range d.HalfTransactions(ctx, ignore) {
+func addOpenHalves(ctx context.Context, d *read.Dir, open map[int64]bool) error {
+	for t, err := range transactions.OpenHalves(ctx, d, ignore) {
 		if err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-// Package pushdown joins package inspect to a commit log that is costly to read, but can pick out records: that of a backup.
+// Package pushdown joins the readers of forensics to a commit log that is costly to read, but can pick out records: that of a backup.
 package pushdown
 
 import (
@@ -44,11 +44,3 @@ type Log interface {
 	// BatchOf returns the whole atomic batch of a record, or the zero Span. known is as for RecordAt.
 	BatchOf(offset, storeTime int64) (s batchlog.Span, known bool, err error)
 }
-
-// Hook is embedded in inspect.Dir, whose API then need not mention a Log.
-type Hook[Filter, Dir any] func(Filter) Dir
-
-func (h Hook[Filter, Dir]) narrow(f Filter) Dir { return h(f) }
-
-// Narrow returns an *inspect.Dir whose walks may leave out the records that do not match an inspect.Filter.
-func Narrow[Filter any, Dir interface{ narrow(Filter) Dir }](d Dir, f Filter) Dir { return d.narrow(f) }

@@ -1,4 +1,4 @@
-// Package readfs adapts the file layer of a store to io/fs, which package inspect reads.
+// Package readfs adapts the file layer of a store to io/fs, which forensics reads.
 package readfs
 
 import (

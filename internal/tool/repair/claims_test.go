@@ -13,7 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	rebuilder "github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
@@ -76,7 +76,7 @@ func TestAQueuesOwnRecordWinsOverAClaim(t *testing.T) {
 			return dir
 		},
 		"convert": func(t *testing.T, dir string) string {
-			d, err := forensics.Open(os.DirFS(dir))
+			d, err := read.Open(os.DirFS(dir))
 			require.NoError(t, err)
 			to := filepath.Join(golden.TempDir(t), "new")
 			_, err = convert.Store(t.Context(), d, to, nil)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	rebuilder "github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -238,7 +238,7 @@ func FuzzJournal(f *testing.F) {
 		_, _ = r.Finish()
 		_, _ = r.Undo()
 		require.NoError(t, r.Close())
-		_, err = forensics.ReadRebuilt(mapped{text})
+		_, err = rebuilder.ReadPart(mapped{text})
 		_ = err
 	})
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -92,7 +94,7 @@ func (p *plan) firstDamage(ctx context.Context) (int64, error) {
 // findDamage returns the damaged ranges of the log, in order. It fills stats, which may be nil.
 func (r *Repair) findDamage(ctx context.Context, stats *check.Stats) ([]finding.Finding, error) {
 	var found []finding.Finding
-	for f, err := range r.dir.Check(ctx, check.Options{Max: -1, Stats: stats}) {
+	for f, err := range check.Run(ctx, r.dir, check.Options{Max: -1, Stats: stats}) {
 		if err != nil {
 			return nil, err
 		}
@@ -210,7 +212,7 @@ func (p *plan) markUnclean() {
 
 // cutIndex moves aside the index files with entries at or after a physical offset.
 func (p *plan) cutIndex(ctx context.Context, at int64) error {
-	for x, err := range p.dir.IndexFiles(ctx, ignore) {
+	for x, err := range indexfile.All(ctx, p.dir.Tree, ignore) {
 		if err != nil {
 			return err
 		}
@@ -224,7 +226,7 @@ func (p *plan) cutIndex(ctx context.Context, at int64) error {
 // cutStates moves the state table aside if the cut affects it. Recovery rebuilds it with the same numbers.
 func (p *plan) cutStates(ctx context.Context, at int64) error {
 	all, keep := []string{}, true
-	for s, err := range p.dir.StateTable(ctx, ignore) {
+	for s, err := range transactions.StateTable(ctx, p.dir, ignore) {
 		if err != nil {
 			return err
 		}

@@ -1,5 +1,5 @@
 // Package repair fixes a damaged store directory in steps that can be undone. No other process may have the store open.
-// Package inspect finds the damage and never writes.
+// The packages of forensics find the damage and never write.
 //
 //	r, err := repair.Open(fsys)
 //	if err != nil {

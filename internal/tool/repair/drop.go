@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/redolog"
 )
 
@@ -18,7 +19,7 @@ const notInLog = "the records are not in the log"
 // cutRedo drops the trailing redo units that point at or past a physical offset.
 func (p *plan) cutRedo(ctx context.Context, at int64) error {
 	var stale unitRuns
-	for u, err := range p.dir.RedoLog(ctx, ignore) {
+	for u, err := range transactions.RedoLog(ctx, p.dir, ignore) {
 		if err != nil {
 			return err
 		}
@@ -47,7 +48,7 @@ func (r *Repair) Drop(ctx context.Context) (*Journal, error) {
 		offset int64
 	}
 	stray := make(map[place]bool)
-	for f, err := range r.dir.Check(ctx, check.Options{Stats: stats, Max: -1}) {
+	for f, err := range check.Run(ctx, r.dir, check.Options{Stats: stats, Max: -1}) {
 		if err != nil {
 			return nil, err
 		}

@@ -17,7 +17,7 @@ func (r *Repair) checkTopics(ctx context.Context) error {
 	if folders.Open(r.fsys, recovery.QueueDir).TakesAnyName() {
 		return nil
 	}
-	for f, err := range r.dir.Check(ctx, check.Options{}) { // the repair itself reports what it cannot read
+	for f, err := range check.Run(ctx, r.dir, check.Options{}) { // the repair itself reports what it cannot read
 		if err == nil && f.Kind == finding.NoFolder && f.Severity == finding.Error {
 			return fmt.Errorf("%s; nothing was changed: %s", f.Text, folders.Move)
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -115,7 +114,7 @@ func TestOnlyACutWithReuseLowersASavedEnd(t *testing.T) {
 // unitsOf returns the units of a topic's first queue.
 func unitsOf(t *testing.T, dir, topic string) (units []consumequeue.Unit) {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	for u, err := range d.Queues(t.Context(), read.QueueFilter{Topic: topic, Queue: new(int32)}, func(finding.Finding) {}) {
 		require.NoError(t, err)

@@ -7,8 +7,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -29,7 +29,7 @@ var (
 // Repair is a store directory opened for repairs. It holds the writer's lock and is not safe for concurrent use.
 type Repair struct {
 	fsys mappedfile.FS
-	dir  *forensics.Dir
+	dir  *read.Dir
 	lock io.Closer
 	// DryRun makes repairs return their steps without applying them.
 	DryRun bool
@@ -59,7 +59,7 @@ func OpenDry(fsys mappedfile.FS) (*Repair, error) {
 
 // open opens the directory of r, and takes the writer's lock if asked to.
 func open(r *Repair, lock bool) (_ *Repair, err error) {
-	r.dir, err = forensics.Open(readfs.Of(r.fsys))
+	r.dir, err = read.Open(readfs.Of(r.fsys))
 	if err == nil && lock {
 		r.lock, err = r.fsys.Lock(recovery.LockFile)
 	}

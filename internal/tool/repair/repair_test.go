@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -30,10 +29,10 @@ const (
 // findings returns the warnings and errors of a check, one per line.
 func findings(t testing.TB, dir string) []string {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	all := []string{}
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		if f.Severity != finding.Info {
 			all = append(all, f.String())
@@ -76,7 +75,7 @@ func write(t testing.TB, dir, file string, off int64, b []byte) {
 // place is the physical offset of a unit's record.
 func place(t testing.TB, dir, topic string, index int64) int64 {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	for u, err := range d.Queues(t.Context(), read.QueueFilter{Topic: topic}, func(finding.Finding) {}) {
 		require.NoError(t, err)
@@ -91,7 +90,7 @@ func place(t testing.TB, dir, topic string, index int64) int64 {
 // segment returns the file and the file offset of a physical offset.
 func segment(t testing.TB, dir string, at int64) (string, int64) {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	segs, _, err := d.Segments(func(finding.Finding) {})
 	require.NoError(t, err)
@@ -120,9 +119,9 @@ func TestCutEndsTheLogAndUndoBringsAllBack(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, repair.Done, j.State)
 			var stats check.Stats
-			d, err := forensics.Open(os.DirFS(dir))
+			d, err := read.Open(os.DirFS(dir))
 			require.NoError(t, err)
-			for f, err := range d.Check(t.Context(), check.Options{Stats: &stats}) {
+			for f, err := range check.Run(t.Context(), d, check.Options{Stats: &stats}) {
 				require.NoError(t, err)
 				require.NotEqual(t, finding.Error, f.Severity, f)
 			}
@@ -235,10 +234,10 @@ func TestRestoreTakesTheBackupOfADamagedFile(t *testing.T) {
 // rebuild rebuilds structures into a new directory.
 func rebuild(t *testing.T, dir string, o rebuilder.Options) mappedfile.FS {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	made := ostest.OpenDir(t, golden.TempDir(t), nil)
-	_, err = d.Rebuild(t.Context(), made, o, func(f finding.Finding) { require.NotEqual(t, finding.Error, f.Severity, f) })
+	_, err = rebuilder.Run(t.Context(), d, made, o, func(f finding.Finding) { require.NotEqual(t, finding.Error, f.Severity, f) })
 	require.NoError(t, err)
 	return made
 }
@@ -281,10 +280,10 @@ func TestSwapOfACheckpoint(t *testing.T) {
 }
 
 func TestARebuildInPartIsOfQueuesOnly(t *testing.T) {
-	d, err := forensics.Open(os.DirFS(golden.Unpack(t, "rocketmq-4.9.7/clean")))
+	d, err := read.Open(os.DirFS(golden.Unpack(t, "rocketmq-4.9.7/clean")))
 	require.NoError(t, err)
 	made := ostest.OpenDir(t, golden.TempDir(t), nil)
-	_, err = d.Rebuild(t.Context(), made, rebuilder.Options{
+	_, err = rebuilder.Run(t.Context(), d, made, rebuilder.Options{
 		Index: true, Topic: "T",
 	}, func(finding.Finding) {})
 	require.ErrorContains(t, err, "only consume queues")

@@ -22,7 +22,7 @@ import (
 func (r *Repair) RestoreConfig(ctx context.Context) (*Journal, error) {
 	p := &plan{Repair: r}
 	var lost []error
-	for f, err := range r.dir.Check(ctx, check.Options{Max: -1}) {
+	for f, err := range check.Run(ctx, r.dir, check.Options{Max: -1}) {
 		if err != nil {
 			return nil, err
 		}

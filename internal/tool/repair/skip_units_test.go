@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -55,7 +54,7 @@ func TestSkipLeavesNoFillerAtTheEndOfAQueue(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, r.Close())
 
-			d, err := forensics.Open(os.DirFS(dir))
+			d, err := read.Open(os.DirFS(dir))
 			require.NoError(t, err)
 			var fillers []bool
 			for u, err := range d.Queues(t.Context(), read.QueueFilter{Topic: "A"}, func(finding.Finding) {}) {

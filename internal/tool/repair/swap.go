@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
@@ -31,7 +30,7 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		return nil, err
 	}
 	p := &plan{Repair: r}
-	part, err := forensics.ReadRebuilt(readfs.Of(made))
+	part, err := rebuild.ReadPart(readfs.Of(made))
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +101,7 @@ func (p *plan) swapFiles(made mappedfile.FS, old, fresh []string) {
 // queueSwap compares the store's queues with the rebuilt ones.
 type queueSwap struct {
 	*plan
-	rebuilt *forensics.Dir
+	rebuilt *read.Dir
 	filter  read.QueueFilter // the queues that were rebuilt
 }
 
@@ -110,7 +109,7 @@ type queueSwap struct {
 func (p *plan) swapQueues(ctx context.Context, made mappedfile.FS, part rebuild.RebuiltPart, old, fresh []string) error {
 	segs, _, logErr := p.dir.Segments(ignore)
 	size, sizeErr := sizeOf(made, fresh[0])
-	rebuilt, err := forensics.Open(readfs.Of(made))
+	rebuilt, err := read.Open(readfs.Of(made))
 	if err := errors.Join(logErr, sizeErr, err); err != nil {
 		return err
 	}
@@ -150,7 +149,7 @@ func (s *queueSwap) emptiedQueues(ctx context.Context, old []string, size int64)
 }
 
 // hasMessage reports whether a queue has a message at or after a physical offset.
-func (p *plan) hasMessage(ctx context.Context, d *forensics.Dir, queue read.QueueFilter, physical int64) bool {
+func (p *plan) hasMessage(ctx context.Context, d *read.Dir, queue read.QueueFilter, physical int64) bool {
 	for u, err := range d.Queues(ctx, queue, ignore) {
 		p.err = errors.Join(p.err, err)
 		if !u.IsFiller() && u.PhysicalOffset >= physical {
@@ -257,7 +256,7 @@ func listFiles(fsys mappedfile.FS, dir string) ([]string, error) {
 
 // patchQueues writes the units of a rebuilt log range into the queues. It copies missing queue files whole.
 func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part rebuild.RebuiltPart) error {
-	dir, err := forensics.Open(readfs.Of(made))
+	dir, err := read.Open(readfs.Of(made))
 	if err != nil {
 		return err
 	}

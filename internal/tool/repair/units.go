@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -104,7 +105,7 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 
 // findLostPrepared lists the lost messages of open transactions in the state table, which are in no queue.
 func (p *plan) findLostPrepared(ctx context.Context, l loss) error {
-	for s, err := range p.dir.StateTable(ctx, ignore) {
+	for s, err := range transactions.StateTable(ctx, p.dir, ignore) {
 		if err != nil {
 			return err
 		}

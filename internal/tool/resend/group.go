@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -68,7 +69,7 @@ func (r *run) usesPop(ctx context.Context, k pops.Key, it *pending.Item) (_ bool
 
 // findPopping returns the groups that have jobs, or whose finished pops are still in the log.
 func (r *run) findPopping(ctx context.Context) (map[pops.Key]bool, error) {
-	jobs, err := pops.Of(ctx, r.dir, pops.InQueues)
+	jobs, err := timers.Jobs(ctx, r.dir, pops.InQueues)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +93,7 @@ func (r *run) findPopping(ctx context.Context) (map[pops.Key]bool, error) {
 func (r *run) ensureTopic(topic string) error {
 	if _, listed := r.tables.Topics.Table.Get(topic); !listed && !r.created[topic] && isRetry(topic) && r.SaveTable != nil {
 		topics := new(config.Topics) // that of r.tables is empty if the file cannot be read
-		if _, err := config.Load(mappedfile.IOFS(r.dir.FS()), topics); err != nil {
+		if _, err := config.Load(mappedfile.IOFS(r.dir.FS), topics); err != nil {
 			return err
 		}
 		state.ListTopic(topics, topic, 1)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -58,7 +57,7 @@ func (r *run) renew(ctx context.Context, it *pending.Item) (m *message.Message, 
 	case r.ToTopic == "" && names.OfGroup([]byte(it.Topic)):
 		return nil, errors.New("the record does not name its original topic: choose one with --to-topic")
 	}
-	if m.Body, err = forensics.PlainBody(&from.Record); err != nil {
+	if m.Body, err = read.PlainBody(&from.Record); err != nil {
 		return nil, err
 	}
 	m.QueueID = r.firstQueue(it)

@@ -16,10 +16,10 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -99,7 +99,7 @@ type Totals struct {
 type run struct {
 	Request
 	Totals
-	dir    *forensics.Dir
+	dir    *read.Dir
 	tables *pending.Tables
 	cursor Cursor
 	from   int64 // Range.From as the caller gave it
@@ -116,7 +116,7 @@ type run struct {
 var errLimit = errors.New("the limit is reached")
 
 // Run sends the selected messages that lie after the cursor.
-func Run(ctx context.Context, d *forensics.Dir, req Request, c Cursor) (Totals, error) {
+func Run(ctx context.Context, d *read.Dir, req Request, c Cursor) (Totals, error) {
 	r := &run{Request: req, LeftOut: map[string]int64{}, dir: d, tables: pending.LoadTables(d, req.Report), cursor: c, from: req.Range.From}
 	r.created = map[string]bool{}
 	if c.Complete {
@@ -211,7 +211,7 @@ func (r *run) sendDead(ctx context.Context) error {
 }
 
 func (r *run) sendSelection(ctx context.Context) error {
-	removals, err := r.dir.Catalog(ctx, r.Report)
+	removals, err := removal.ReadCatalog(ctx, r.dir, r.Report)
 	if err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (r *run) sendSelection(ctx context.Context) error {
 
 // records yields the records of the range, wherever they lie.
 func (r *run) records(ctx context.Context) iter.Seq2[read.LogRecord, error] {
-	return r.dir.WithArchived(ctx, r.dir.Log(ctx, r.Range, r.Report), r.archiveOptions(), r.Report)
+	return find.WithArchived(ctx, r.dir, r.dir.Log(ctx, r.Range, r.Report), r.archiveOptions(), r.Report)
 }
 
 // archiveOptions continues among the archived messages at the cursor, and lets the walk update it.
@@ -256,9 +256,9 @@ func (r *run) archiveOptions() find.ArchiveOptions {
 
 // messages returns the selected messages of a record. The id of a batch selects all its messages.
 func (r *run) messages(stored *read.LogRecord) []read.LogRecord {
-	list := r.dir.Messages(&r.Filter, stored)
+	list := find.Messages(r.dir, &r.Filter, stored)
 	if len(list) == 1 && isPacked(&list[0]) {
-		return r.dir.Messages(&find.Filter{Where: r.Filter.Where}, stored)
+		return find.Messages(r.dir, &find.Filter{Where: r.Filter.Where}, stored)
 	}
 	return list
 }

@@ -15,9 +15,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumer"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -31,7 +31,7 @@ import (
 // run runs a request from a cursor, which it updates.
 func run(t *testing.T, dir string, req resend.Request, c *resend.Cursor, send func(context.Context, *message.Message) error) (resend.Totals, error) {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	if send != nil {
 		req.Send = func(ctx context.Context, _ *pending.Item, m *message.Message) error { return send(ctx, m) }
@@ -216,7 +216,7 @@ func TestARunThatStopsAmongCollectedMessagesResumesAtTheFirstUnsentOne(t *testin
 	}
 	for r, err := range cluster.Store().Messages("Out", 0, 0) {
 		require.NoError(t, err)
-		body, err := forensics.PlainBody(&r)
+		body, err := read.PlainBody(&r)
 		require.NoError(t, err)
 		got = append(got, string(body))
 	}

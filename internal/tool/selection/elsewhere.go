@@ -8,17 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
-	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 )
 
 // Held counts the messages that a selection misses only because they wait in one of the broker's own topics.
 type Held struct {
-	dir     *forensics.Dir
+	dir     *read.Dir
 	filter  find.Filter
 	waiting *pending.Waiting
 	view    read.LogRecord
@@ -31,7 +29,7 @@ type heldIn struct {
 }
 
 // Watch returns a counter for a caller that walks the log anyway.
-func (s *Selection) Watch(d *forensics.Dir) *Held {
+func (s *Selection) Watch(d *read.Dir) *Held {
 	return &Held{dir: d, filter: s.Clone().Bounded(), waiting: pending.NewWaiting(d), topics: map[string]*heldIn{}}
 }
 
@@ -43,7 +41,7 @@ func (h *Held) Add(ctx context.Context, r *read.LogRecord) {
 	}
 	h.view = *r
 	h.view.Topic, h.view.QueueID = topic, queue
-	if !h.dir.Match(&h.filter, &h.view) || h.dir.Match(&h.filter, r) {
+	if !find.Match(h.dir, &h.filter, &h.view) || find.Match(h.dir, &h.filter, r) {
 		return
 	}
 	h.view = *r // passing r on would move each record of the walk to the heap
@@ -70,7 +68,7 @@ func (h *Held) Remarks() (list []string) {
 
 // Elsewhere returns the remarks of [Held] for a caller that has not walked the log. It looks up a few keys or ids in the index.
 // Otherwise it reads the log, if the store has topics in which messages wait.
-func (s *Selection) Elsewhere(ctx context.Context, d *forensics.Dir) []string {
+func (s *Selection) Elsewhere(ctx context.Context, d *read.Dir) []string {
 	if len(s.Topics)+len(s.Queues) == 0 && !strings.Contains(s.Where, "topic") {
 		return nil // the search itself finds them
 	}
@@ -84,7 +82,7 @@ func (s *Selection) Elsewhere(ctx context.Context, d *forensics.Dir) []string {
 	if holders == nil {
 		return nil
 	}
-	indexes, _ := fs.ReadDir(d.FS(), "index") // without an index, the log is read
+	indexes, _ := fs.ReadDir(d.FS, "index") // without an index, the log is read
 	if n := len(s.AllKeys) + len(s.IDs); n > 0 && n <= FewKeys && len(indexes) > 0 {
 		for _, at := range s.lookUp(ctx, d, holders) {
 			if r, ok, _ := d.RecordAt(at, ignore); ok {
@@ -97,7 +95,7 @@ func (s *Selection) Elsewhere(ctx context.Context, d *forensics.Dir) []string {
 	needed.OneOf = append(needed.OneOf, holders)
 	var r read.LogRecord // declared here, so that it is allocated once
 	var err error
-	for r, err = range pushdown.Narrow(d, needed).Log(ctx, s.Range, ignore) {
+	for r, err = range find.Narrow(d, &needed).Log(ctx, s.Range, ignore) {
 		if err != nil { // the search itself reports it
 			break
 		}
@@ -107,9 +105,9 @@ func (s *Selection) Elsewhere(ctx context.Context, d *forensics.Dir) []string {
 }
 
 // lookUp returns the sorted physical offsets of the records in some topics that have one of the keys or ids.
-func (s *Selection) lookUp(ctx context.Context, d *forensics.Dir, topics []find.Filter) (offsets []int64) {
+func (s *Selection) lookUp(ctx context.Context, d *read.Dir, topics []find.Filter) (offsets []int64) {
 	search := func(f find.Filter) {
-		for r, err := range d.Find(ctx, f, find.Options{IndexOnly: true}, ignore) {
+		for r, err := range find.InLog(ctx, d, f, find.Options{IndexOnly: true}, ignore) {
 			if err == nil {
 				offsets = append(offsets, r.PhysicalOffset)
 			}

@@ -6,14 +6,14 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 )
 
 // Explain returns sentences that say why a search of d has found nothing.
-func (s *Selection) Explain(ctx context.Context, d *forensics.Dir) []string {
+func (s *Selection) Explain(ctx context.Context, d *read.Dir) []string {
 	if IsBackup(d) {
 		return append(s.explainFields(false), `"storectl backup list" shows the times that the backup covers`)
 	}
@@ -52,12 +52,12 @@ func (s *Selection) Explain(ctx context.Context, d *forensics.Dir) []string {
 }
 
 // Slips returns sentences about the topics and fields that d lacks, for an answer that is not empty.
-func (s *Selection) Slips(ctx context.Context, d *forensics.Dir) []string {
+func (s *Selection) Slips(ctx context.Context, d *read.Dir) []string {
 	return append(s.UnknownTopics(ctx, d), s.explainFields(false)...)
 }
 
 // UnknownTopics names the topics that d lacks. Among several, a wrong name does not leave the answer empty.
-func (s *Selection) UnknownTopics(ctx context.Context, d *forensics.Dir) []string {
+func (s *Selection) UnknownTopics(ctx context.Context, d *read.Dir) []string {
 	if len(s.Topics) < 2 || IsBackup(d) || s.explainTopics(&survey{topics: listedTopics(d)}) == nil {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -61,7 +60,7 @@ func (s Spec) Compile(bodies *body.Decoder) (*Selection, error) {
 }
 
 // Bind lets the expression use the tables of a store to find the real topic of a POP retry.
-func (s *Selection) Bind(d *forensics.Dir, report func(finding.Finding)) {
+func (s *Selection) Bind(d *read.Dir, report func(finding.Finding)) {
 	if s.Expr != nil {
 		tables := sync.OnceValue(func() *pending.Tables { return pending.LoadTables(d, report) })
 		s.Expr.PopTopic = func(r *commitlog.Record) string { return tables().Origin(&read.LogRecord{Record: *r}).Topic }

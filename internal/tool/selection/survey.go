@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -45,16 +44,16 @@ type survey struct {
 func ignore(finding.Finding) {}
 
 // IsBackup reports whether each read of d is a download.
-func IsBackup(d *forensics.Dir) bool {
-	_, ok := d.FS().(pushdown.Log)
+func IsBackup(d *read.Dir) bool {
+	_, ok := d.FS.(pushdown.Log)
 	return ok
 }
 
 // queuedTopics returns the topics that have a folder of queues.
-func queuedTopics(d *forensics.Dir) nameSet {
+func queuedTopics(d *read.Dir) nameSet {
 	topics := nameSet{}
 	for _, root := range []string{derive.QueueDir, derive.BatchQueueDir} {
-		entries, _ := fs.ReadDir(d.FS(), root) // a store need not have queues
+		entries, _ := fs.ReadDir(d.FS, root) // a store need not have queues
 		for _, e := range entries {
 			topics[e.Name()] = true
 		}
@@ -63,7 +62,7 @@ func queuedTopics(d *forensics.Dir) nameSet {
 }
 
 // listedTopics returns the topics that are known without a look at the log.
-func listedTopics(d *forensics.Dir) nameSet {
+func listedTopics(d *read.Dir) nameSet {
 	topics := queuedTopics(d)
 	for name := range pending.LoadTables(d, ignore).Topics.Table.All() {
 		topics[name] = true
@@ -77,12 +76,12 @@ func listedTopics(d *forensics.Dir) nameSet {
 }
 
 // survey reads a small store whole. Of a large one it reads budget bytes and the last segment.
-func (s *Selection) survey(ctx context.Context, d *forensics.Dir, budget int64) *survey {
+func (s *Selection) survey(ctx context.Context, d *read.Dir, budget int64) *survey {
 	v := &survey{topics: listedTopics(d), tags: nameSet{}, matched: make([]bool, len(s.flags)), complete: true}
 	var r read.LogRecord // declared here, so that it is allocated once
 	var err error
 	var one find.Filter
-	for r, err = range d.WithArchived(ctx, d.Log(ctx, read.LogRange{}, v.addFinding), find.ArchiveOptions{ByTime: true}, ignore) {
+	for r, err = range find.WithArchived(ctx, d, d.Log(ctx, read.LogRange{}, v.addFinding), find.ArchiveOptions{ByTime: true}, ignore) {
 		if err != nil || budget < 0 {
 			v.complete = false
 			v.readEnd(ctx, d)
@@ -92,7 +91,7 @@ func (s *Selection) survey(ctx context.Context, d *forensics.Dir, budget int64) 
 		v.add(&r)
 		for i := range v.matched {
 			one.OneOf = s.Filter.OneOf[i : i+1]
-			v.matched[i] = v.matched[i] || d.Match(&one, &r)
+			v.matched[i] = v.matched[i] || find.Match(d, &one, &r)
 		}
 		if s.Expr != nil {
 			s.Expr.RecordFields(&r.Record)
@@ -120,7 +119,7 @@ func (v *survey) add(r *read.LogRecord) {
 }
 
 // readEnd adds the last segment that has records.
-func (v *survey) readEnd(ctx context.Context, d *forensics.Dir) {
+func (v *survey) readEnd(ctx context.Context, d *read.Dir) {
 	segments, _, _ := d.Segments(ignore) // the search has reported the error
 	for _, seg := range slices.Backward(segments) {
 		for r, err := range d.Log(ctx, read.LogRange{From: max(seg.Start, v.end)}, ignore) {

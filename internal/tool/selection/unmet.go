@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -34,10 +34,10 @@ func (s *Selection) CountKeys(r *commitlog.Record) {
 }
 
 // CountKeysIn is CountKeys for a chosen record of d. It also takes in the chosen messages inside a batch of 5.x.
-func (s *Selection) CountKeysIn(d *forensics.Dir, r *read.LogRecord) {
+func (s *Selection) CountKeysIn(d *read.Dir, r *read.LogRecord) {
 	s.CountKeys(&r.Record)
 	if len(s.AllKeys) > 1 && r.SysFlag.Has(message.FlagInnerBatch) {
-		for _, m := range d.Messages(&s.Filter, r) {
+		for _, m := range find.Messages(d, &s.Filter, r) {
 			s.CountKeys(&m.Record)
 		}
 	}

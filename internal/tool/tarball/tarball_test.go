@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/tarball"
 )
 
@@ -48,7 +48,7 @@ func open(t *testing.T, packed []byte) (fs.FS, error) {
 		return nil, err
 	}
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
-	return forensics.OpenArchive(s, s.Size())
+	return read.OpenArchive(s, s.Size())
 }
 
 func TestTheStoreIsFoundAmongOtherMembers(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -49,7 +49,7 @@ func (c *removedCommits) flush(w *Writer) error {
 	defer clear(c.rollbacks)
 	for _, number := range slices.Sorted(maps.Keys(c.rollbacks)) {
 		r := c.rollbacks[number]
-		if err := w.writeBytes(&r, forensics.WithPlainBody(&r, nil), Marks{}); err != nil {
+		if err := w.writeBytes(&r, read.WithPlainBody(&r, nil), Marks{}); err != nil {
 			return err
 		}
 	}

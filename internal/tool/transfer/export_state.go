@@ -13,10 +13,11 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
@@ -33,8 +34,8 @@ import (
 
 // Export writes a whole store, and returns what the export lacks. With w.State, it includes the state: settings, consumer
 // offsets, the ends of queues, open jobs and the ids of atomic batches. report receives the damage that is left out.
-func Export(ctx context.Context, d *forensics.Dir, w *Writer, report func(finding.Finding)) (Omissions, error) {
-	removals, err := d.Catalog(ctx, report)
+func Export(ctx context.Context, d *read.Dir, w *Writer, report func(finding.Finding)) (Omissions, error) {
+	removals, err := removal.ReadCatalog(ctx, d, report)
 	if err != nil {
 		return Omissions{}, err
 	}
@@ -44,7 +45,7 @@ func Export(ctx context.Context, d *forensics.Dir, w *Writer, report func(findin
 		_, err = x.writeAll(ctx, report, x.Write)
 		return x.Omissions(), err
 	}
-	s := &stateExporter{Exporter: x, fsys: mappedfile.IOFS(d.FS()), report: report, topics: map[string]bool{}, isDeleted: d.DeletedByRocketMQ(report)}
+	s := &stateExporter{Exporter: x, fsys: mappedfile.IOFS(d.FS), report: report, topics: map[string]bool{}, isDeleted: d.Deleted(report).Has}
 	for _, dir := range derive.UnfinishedRepairs(s.fsys) {
 		report(finding.Finding{Kind: finding.HalfRepaired, Severity: finding.Error, File: dir, Text: "the offsets may not match the messages"})
 	}
@@ -89,7 +90,7 @@ func (x *Exporter) writeAll(ctx context.Context, report func(finding.Finding), w
 			}
 		}
 	}
-	for r, err := range x.dir.WithArchived(ctx, log, find.ArchiveOptions{}, report) {
+	for r, err := range find.WithArchived(ctx, x.dir, log, find.ArchiveOptions{}, report) {
 		if err == nil {
 			batch, err = batches.Of(&r)
 		}
@@ -189,7 +190,7 @@ func (s *stateExporter) write(ctx context.Context, r *read.LogRecord) error {
 	if len(trailer.IDs) == 0 {
 		return nil
 	}
-	return s.w.writeBytes(&r.Record, forensics.WithPlainBody(&r.Record, trailer.AppendTo(nil)), Marks{})
+	return s.w.writeBytes(&r.Record, read.WithPlainBody(&r.Record, trailer.AppendTo(nil)), Marks{})
 }
 
 func (s *stateExporter) reportDamage(f finding.Finding) {
@@ -327,7 +328,7 @@ func (s *stateExporter) warnOfRocksDB(ctx context.Context) error {
 	if err != nil || len(found.Databases) == 0 {
 		return err
 	}
-	waiting, err := s.dir.Waiting(ctx)
+	waiting, err := timers.ReadWaiting(ctx, s.dir)
 	if err != nil {
 		return err
 	}

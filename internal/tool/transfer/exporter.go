@@ -10,10 +10,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -41,11 +42,11 @@ func (o *ExportOptions) selects(topic string) bool {
 // Exporter decides what an export needs, so that its import serves the same messages as the source. It leaves out removed
 // messages, marks finished timers and rewrites the catalog.
 type Exporter struct {
-	dir *forensics.Dir
+	dir *read.Dir
 	w   *Writer
 	o   ExportOptions
 
-	removals      *forensics.Catalog
+	removals      *removal.Catalog
 	deleted       func(context.Context, *commitlog.Record) bool
 	archives      *archived.Set
 	delays        finishedRecords
@@ -67,8 +68,8 @@ type Exporter struct {
 var ErrLeftOut = errors.New("the record is left out")
 
 // NewExporter returns an exporter for a store and its catalog. The caller closes it.
-func NewExporter(d *forensics.Dir, removals *forensics.Catalog, w *Writer, o ExportOptions) *Exporter {
-	deleted := d.DeletedByRocketMQ(func(f finding.Finding) { w.Warn(errors.New(f.Text)) })
+func NewExporter(d *read.Dir, removals *removal.Catalog, w *Writer, o ExportOptions) *Exporter {
+	deleted := d.Deleted(func(f finding.Finding) { w.Warn(errors.New(f.Text)) }).Has
 	return &Exporter{
 		dir: d, w: w, o: o, removals: removals, deleted: deleted, archives: d.Archives(), commits: newRemovedCommits(),
 		written: map[string]bool{}, outlived: map[string]bool{}, marked: map[string]bool{}, hidden: map[string]bool{},
@@ -81,7 +82,7 @@ func (x *Exporter) Close() { x.archives.Close() }
 // Begin writes what precedes the first record.
 func (x *Exporter) Begin(ctx context.Context) error {
 	// A store may change. So its deliveries are read before its log, which then has each of them.
-	if _, isBackup := x.dir.FS().(pushdown.Log); !isBackup && x.o.selects(names.ScheduleTopic) {
+	if _, isBackup := x.dir.FS.(pushdown.Log); !isBackup && x.o.selects(names.ScheduleTopic) {
 		x.readDelays(ctx)
 	}
 	if x.removals.Last.Next <= 0 {
@@ -97,7 +98,7 @@ func (x *Exporter) readDelays(ctx context.Context) {
 	}
 	x.hasReadDelays = true
 	var saved config.DelayOffsets
-	_, _ = config.Load(mappedfile.IOFS(x.dir.FS()), &saved) // without it, import finds the delivered copies
+	_, _ = config.Load(mappedfile.IOFS(x.dir.FS), &saved) // without it, import finds the delivered copies
 	x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
 	if deriver, release, err := x.dir.Deriver("", func(finding.Finding) {}); err == nil { // else import assumes the default levels
 		x.levels = deriver.Levels
@@ -151,7 +152,7 @@ func (x *Exporter) Write(ctx context.Context, r *read.LogRecord) (err error) {
 	case topic == names.TimerTopic && x.needsTimerState(r):
 		if !x.hasReadTimers || r.PhysicalOffset < x.timersFrom { // a caller may walk the log several times
 			x.hasReadTimers, x.timersFrom = true, r.PhysicalOffset
-			x.timers.has, x.timers.err = x.dir.FinishedTimers(ctx, r.PhysicalOffset)
+			x.timers.has, x.timers.err = timers.Finished(ctx, x.dir, r.PhysicalOffset)
 		}
 		if marks.Timer, err = x.stateOf(ctx, r, &x.timers, "timers"); marks.Timer == TimerFinished && x.w.Raw != nil {
 			return ErrLeftOut
@@ -169,7 +170,7 @@ func (x *Exporter) Write(ctx context.Context, r *read.LogRecord) (err error) {
 func (x *Exporter) leaveOut(r *commitlog.Record) error {
 	x.leftOut++
 	if outcome := *r; RollBack(&outcome) {
-		return x.w.writeBytes(&outcome, forensics.WithPlainBody(&outcome, nil), Marks{})
+		return x.w.writeBytes(&outcome, read.WithPlainBody(&outcome, nil), Marks{})
 	}
 	x.commits.add(r)
 	return ErrLeftOut
@@ -216,7 +217,7 @@ func (x *Exporter) isTargetTrimmed(r *read.LogRecord) bool {
 // writeEntries writes the chosen entries as the record r of the catalog. In an incremental export, removals pass most filters,
 // because an earlier one may have written their messages.
 func (x *Exporter) writeEntries(r *read.LogRecord, entries []catalog.Entry) error {
-	matches := x.dir.Match(&x.o.Filter, r)
+	matches := find.Match(x.dir, &x.o.Filter, r)
 	var kept []catalog.Entry
 	for _, e := range entries {
 		switch {
@@ -236,7 +237,7 @@ func (x *Exporter) writeEntries(r *read.LogRecord, entries []catalog.Entry) erro
 	if len(kept) == 0 {
 		return ErrLeftOut
 	}
-	return x.w.writeBytes(&r.Record, forensics.WithPlainBody(&r.Record, catalog.AppendBody(nil, kept)), Marks{})
+	return x.w.writeBytes(&r.Record, read.WithPlainBody(&r.Record, catalog.AppendBody(nil, kept)), Marks{})
 }
 
 // queueEnds returns trims that tell import where the queues of a deleted topic continue.
@@ -261,7 +262,7 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 			break
 		}
 	}
-	for r, err := range x.dir.WithArchived(ctx, nil, find.ArchiveOptions{ByTime: true, OlderOnly: true}, func(finding.Finding) {}) {
+	for r, err := range find.WithArchived(ctx, x.dir, nil, find.ArchiveOptions{ByTime: true, OlderOnly: true}, func(finding.Finding) {}) {
 		if err == nil { // import places archived messages by their time, and these entries do not concern them
 			first.StoreTimestamp = min(first.StoreTimestamp, r.StoreTimestamp)
 			break

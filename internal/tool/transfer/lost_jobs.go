@@ -7,7 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -25,7 +26,7 @@ func (s *stateExporter) rewindLostJobs(ctx context.Context, logEnd int64) error 
 		s.w.Warn(errUntraced)
 		return nil
 	}
-	jobs, err := pops.Of(ctx, s.dir, pops.WithLosses)
+	jobs, err := timers.Jobs(ctx, s.dir, pops.WithLosses)
 	if err != nil {
 		s.w.Warn(errors.Join(errUntraced, err))
 		return ctx.Err()
@@ -70,7 +71,7 @@ func (s *stateExporter) writeMarks(k pops.Key, marks []pops.Mark) error {
 	}
 	for part := range slices.Chunk(marks, pops.MarksPerRecord) {
 		r.QueueOffset++
-		b := forensics.WithPlainBody(r, pops.AppendMarks(nil, k, part))
+		b := read.WithPlainBody(r, pops.AppendMarks(nil, k, part))
 		if err := s.w.writeBytes(r, b, Marks{}); err != nil {
 			return err
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -72,7 +71,7 @@ func served(t *testing.T, s *rocketstore.Store, topic string) (list []string) {
 
 func exportOf(t *testing.T, dir string, state bool) (lines []string, lacks Omissions) {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	var text bytes.Buffer
 	out := json.NewEncoder(&text)
@@ -103,9 +102,9 @@ func imported(t *testing.T, lines []string) string {
 		done, err := importInto(t, dir, lines)
 		require.NoError(t, err)
 		require.Zero(t, done.Renumbered)
-		d, err := forensics.Open(os.DirFS(dir))
+		d, err := read.Open(os.DirFS(dir))
 		require.NoError(t, err)
-		for f, err := range d.Check(t.Context(), check.Options{}) {
+		for f, err := range check.Run(t.Context(), d, check.Options{}) {
 			require.NoError(t, err)
 			require.NotEqual(t, finding.Error, f.Severity, "%v", f)
 		}
@@ -278,12 +277,12 @@ func TestACompactedQueueKeepsItsOffsetsAcrossLargeGaps(t *testing.T) {
 
 func TestBatchRecordsOf5xBecomeOrdinaryMessages(t *testing.T) {
 	from := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
-	d, err := forensics.Open(os.DirFS(from))
+	d, err := read.Open(os.DirFS(from))
 	require.NoError(t, err)
 	want, unpacked := map[names.Queue][]string{}, 0
 	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
-		for _, m := range d.Messages(&find.Filter{}, &r) {
+		for _, m := range find.Messages(d, &find.Filter{}, &r) {
 			q := names.Queue{Topic: string(m.Topic), ID: m.QueueID}
 			want[q] = append(want[q], fmt.Sprintf("%d %q %q", m.QueueOffset, m.Body, m.Properties))
 			if m.InBatch {
@@ -386,7 +385,7 @@ func TestTheStateOfAHalfRepairedStoreIsReported(t *testing.T) {
 	journal := filepath.Join(dir, derive.LostAndFound, derive.JournalPrefix+"1")
 	require.NoError(t, os.MkdirAll(journal, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(journal, derive.JournalFile), []byte(`{"state": "begun"}`), 0o600))
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	var kinds []finding.Kind
 	w := &Writer{Line: func(Line) error { return nil }, State: func(StateLine) error { return nil }, Warn: func(err error) { t.Error(err) }}

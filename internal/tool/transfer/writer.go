@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -36,15 +35,15 @@ func (w *Writer) Write(r *read.LogRecord, marks Marks) error {
 	}
 	switch w.Body {
 	case "plain":
-		plain, err := forensics.PlainBody(&r.Record)
+		plain, err := read.PlainBody(&r.Record)
 		if err != nil {
 			w.Warn(fmt.Errorf("record at %s, exported as stored: %w", PlaceOf(&r.Record), err))
 			break
 		}
-		b = forensics.WithPlainBody(&r.Record, plain)
+		b = read.WithPlainBody(&r.Record, plain)
 	case "redacted":
 		if topic := string(r.Topic); topic != names.OpTopic && topic != names.RocksDBOpTopic { // their bodies end transactions
-			b = forensics.WithPlainBody(&r.Record, forensics.RedactedBody(r.Body))
+			b = read.WithPlainBody(&r.Record, read.RedactedBody(r.Body))
 		}
 	}
 	return w.writeBytes(&r.Record, b, marks)

@@ -11,9 +11,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -81,13 +81,13 @@ func (s *sampler) groups(ctx context.Context) []Group {
 }
 
 // readProgress returns as much as it could read, also with an error. After a crash it may have to walk the log.
-func (s *sampler) readProgress(ctx context.Context) (*config.ConsumerOffsets, *forensics.Catalog, error) {
+func (s *sampler) readProgress(ctx context.Context) (*config.ConsumerOffsets, *removal.Catalog, error) {
 	ctx, cancel := context.WithTimeout(ctx, phaseTime/2)
 	defer cancel()
 	offsets := &config.ConsumerOffsets{}
-	_, loadErr := config.Load(mappedfile.IOFS(s.dir.FS()), offsets)
+	_, loadErr := config.Load(mappedfile.IOFS(s.dir.FS), offsets)
 	batchErr := s.dir.ApplyBatchOffsets(ctx, offsets)
-	removals, err := s.dir.Catalog(ctx, func(finding.Finding) {})
+	removals, err := removal.ReadCatalog(ctx, s.dir, func(finding.Finding) {})
 	return offsets, removals, errors.Join(loadErr, batchErr, err)
 }
 

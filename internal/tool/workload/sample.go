@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -28,7 +27,7 @@ const (
 
 // sampler is one run of [Sample].
 type sampler struct {
-	dir      *forensics.Dir
+	dir      *read.Dir
 	segments []derive.Segment
 	window   int64 // bytes read at each place
 	counts
@@ -40,11 +39,11 @@ type sampler struct {
 
 // Sample describes the traffic of a store, and changes nothing in it. It reads about 256 MiB, spread evenly over the log,
 // and stops after about 20 s. Topics and groups get numbers instead of their names. The notes say what was left out.
-func Sample(ctx context.Context, d *forensics.Dir) (p *Profile, notes []string, err error) {
+func Sample(ctx context.Context, d *read.Dir) (p *Profile, notes []string, err error) {
 	return sample(ctx, d, windowBytes)
 }
 
-func sample(ctx context.Context, d *forensics.Dir, window int64) (_ *Profile, notes []string, err error) {
+func sample(ctx context.Context, d *read.Dir, window int64) (_ *Profile, notes []string, err error) {
 	s := &sampler{dir: d, window: window, topics: map[string]*topicCount{}}
 	if s.segments, _, err = d.Segments(func(finding.Finding) {}); err != nil {
 		return nil, nil, err
@@ -114,7 +113,7 @@ func (s *sampler) usedSegments(ctx context.Context) []derive.Segment {
 
 // findRecord returns the physical offset of the first record near or after a position in a segment, or -1.
 func (s *sampler) findRecord(file string, start, pos int64) int64 {
-	f, err := s.dir.FS().Open(file)
+	f, err := s.dir.FS.Open(file)
 	if err != nil {
 		s.fail(err)
 		return -1

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
 
@@ -61,7 +61,7 @@ func runningStore(t *testing.T, p *Profile, n int) (*rocketstore.Store, string) 
 // sampleDir samples a store and checks that the profile survives its file.
 func sampleDir(t *testing.T, dir string, window int64) (*Profile, string) {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	p, notes, err := sample(t.Context(), d, window)
 	require.NoError(t, err)
@@ -140,7 +140,7 @@ func TestManyTopicsAndGroupsGiveASmallFile(t *testing.T) {
 
 func TestAnEmptyStoreIsRefused(t *testing.T) {
 	_, dir := runningStore(t, mixed(), 0)
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	_, _, err = Sample(t.Context(), d)
 	require.ErrorContains(t, err, "no intact messages")

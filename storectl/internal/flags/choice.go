@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -91,7 +91,7 @@ func (c *Choice) Compile(a *cli.App) (err error) {
 }
 
 // Conclude ends a search. It prints the remarks on messages that wait elsewhere. Without any, it explains an empty answer.
-func (c *Choice) Conclude(ctx context.Context, a *cli.App, d *forensics.Dir, found bool, elsewhere []string) {
+func (c *Choice) Conclude(ctx context.Context, a *cli.App, d *read.Dir, found bool, elsewhere []string) {
 	if ctx.Err() != nil || a.Status() == cli.StatusTrouble { // the search is not complete
 		return
 	}

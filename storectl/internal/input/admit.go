@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -183,7 +182,7 @@ func requireContent(ctx context.Context, dir string, logDirs []string) error {
 
 // hasLostLog reports whether opening refuses a store for its missing log, and names the ways on.
 func hasLostLog(ctx context.Context, fsys mappedfile.FS) bool {
-	d, err := forensics.Open(readfs.Of(fsys))
+	d, err := read.Open(readfs.Of(fsys))
 	if err != nil {
 		return false
 	}

@@ -5,12 +5,9 @@ import (
 	"io"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -19,24 +16,9 @@ import (
 
 func ignore(finding.Finding) {}
 
-// MissingLog is [forensics.Dir.MissingLog] that also knows a folder with only a few files of a store.
-func MissingLog(ctx context.Context, d *forensics.Dir) (finding.Finding, bool) {
-	if f, missing := d.MissingLog(ctx); missing || !lostlog.IsFragment(d.FS()) {
-		return f, missing
-	}
-	// The log is listed last, because a running broker may store its first message meanwhile.
-	if segments, _, err := d.Segments(ignore); err != nil || len(segments) > 0 {
-		return finding.Finding{}, false
-	}
-	return finding.Finding{
-		Kind: finding.EmptyLog, Severity: finding.Warning, File: layout.CommitLog,
-		Text: "the log is missing (it has no segment), but the other files are only a part of a store; copy it again, or name its directory with --commitlog",
-	}, true
-}
-
 // ReportIncomplete reports the parts that the log lacks after a physical offset, for a verb that does not walk all of it.
 // A walk reports the same findings. It reads the last segment only if that is full or short, as it is after an interrupted copy.
-func ReportIncomplete(a *cli.App, d *forensics.Dir, from int64) {
+func ReportIncomplete(a *cli.App, d *read.Dir, from int64) {
 	if selection.IsBackup(d) { // each read is a download, and "backup verify" finds its gaps
 		return
 	}
@@ -67,8 +49,8 @@ func ReportIncomplete(a *cli.App, d *forensics.Dir, from int64) {
 const fullSegmentSlack = 8 << 20
 
 // hasData reports whether a segment has other bytes than zeros between two offsets. It reports true if it cannot tell.
-func hasData(d *forensics.Dir, s derive.Segment, from, to int64) bool {
-	f, err := d.FS().Open(s.File)
+func hasData(d *read.Dir, s derive.Segment, from, to int64) bool {
+	f, err := d.FS.Open(s.File)
 	if err != nil {
 		return true
 	}

@@ -2,14 +2,13 @@ package input
 
 import (
 	"context"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -59,7 +58,7 @@ func resolved(name string) string {
 // fitsQueues reports whether the first records of a log are those that the store's queues expect there.
 func fitsQueues(ctx context.Context, dir string, logs []string) bool {
 	const enough = 16
-	d, err := forensics.Open(WithLogs(os.DirFS(dir), logs))
+	d, err := read.Open(storefs.WithLogDirs(os.DirFS(dir), logs))
 	if err != nil {
 		return false
 	}
@@ -94,13 +93,4 @@ func adviseMovedLog(a *cli.App, dir string) {
 	if logs := findMovedLog(a.Verb.Context(), dir); logs != nil {
 		a.Remark(dir + " was moved or copied together with its log; to use that log, add --commitlog " + remedy.QuoteList(logs...))
 	}
-}
-
-// WithLogs returns the files of a store whose log lies in other directories.
-func WithLogs(fsys fs.FS, dirs []string) fs.FS {
-	logs := make([]fs.FS, len(dirs))
-	for i, dir := range dirs {
-		logs[i] = os.DirFS(dir)
-	}
-	return forensics.WithLog(fsys, logs...)
 }

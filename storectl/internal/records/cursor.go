@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -91,8 +91,8 @@ func (s *Selection) moveTo(p logPosition) {
 
 // Resuming wraps a function that prints in a format with [Selection.Each]. With a cursor and a file as the output, it then continues
 // a killed run in that file.
-func (s *Selection) Resuming(a *cli.App, format string, list func(*forensics.Dir) error) func(*forensics.Dir) error {
-	return func(d *forensics.Dir) error {
+func (s *Selection) Resuming(a *cli.App, format string, list func(*read.Dir) error) func(*read.Dir) error {
+	return func(d *read.Dir) error {
 		var out *resume.Output
 		printsTable := format == "table" && !a.JSON
 		if s.Cursor != "" && a.OutFile != nil && !printsTable {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
@@ -46,7 +45,7 @@ func chooseFormat(a *cli.App, format, form string, d *flags.Decoding) (string, e
 }
 
 // NewPrinter is [NewTable] for a verb with --format. The caller ends with [Printer.Warn].
-func NewPrinter(a *cli.App, dir *forensics.Dir, format, form string, d *flags.Decoding) (*Printer, error) {
+func NewPrinter(a *cli.App, dir *read.Dir, format, form string, d *flags.Decoding) (*Printer, error) {
 	form, err := chooseFormat(a, format, form, d)
 	if err != nil {
 		return nil, err

@@ -3,7 +3,7 @@ package records
 import (
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -14,7 +14,7 @@ import (
 type PendingPrinter struct{ *Printer }
 
 // NewPendingPrinter is [NewPrinter] for pending messages.
-func NewPendingPrinter(a *cli.App, dir *forensics.Dir, format, form string, d *flags.Decoding) (*PendingPrinter, error) {
+func NewPendingPrinter(a *cli.App, dir *read.Dir, format, form string, d *flags.Decoding) (*PendingPrinter, error) {
 	form, err := chooseFormat(a, format, form, d)
 	if err != nil {
 		return nil, err

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/message"
@@ -43,13 +43,13 @@ func recordColumns() []cli.Column {
 }
 
 // NewTable returns a printer for a verb without --format. form is the value of --body. d is nil for records from outside a store.
-func NewTable(a *cli.App, d *forensics.Dir, form string, leading ...cli.Column) (*Printer, error) {
+func NewTable(a *cli.App, d *read.Dir, form string, leading ...cli.Column) (*Printer, error) {
 	switch form {
 	case "", "text", "base64", "plain", "plain-base64", "decoded", "redacted":
 	default:
 		return nil, errBody
 	}
-	var removals *forensics.Catalog
+	var removals *removal.Catalog
 	if d != nil {
 		removals = stores.Catalog(a.Verb.Context(), a, d)
 	}
@@ -93,7 +93,7 @@ func (p *Printer) cells(r *read.LogRecord, batch read.Batch) []any {
 }
 
 // BatchOf returns the atomic batch of a record, and reports a read error.
-func BatchOf(a *cli.App, batches *forensics.BatchFinder, r *read.LogRecord) read.Batch {
+func BatchOf(a *cli.App, batches *read.BatchFinder, r *read.LogRecord) read.Batch {
 	batch, err := batches.Of(r)
 	if err != nil {
 		a.Trouble(err)

@@ -6,11 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/message"
@@ -57,14 +55,14 @@ func (s *Selection) Prepare(a *cli.App) error {
 }
 
 // NewPrinter makes the printer that [Selection.Print] and [Selection.Tail] use, from the values of --format and --body.
-func (s *Selection) NewPrinter(a *cli.App, d *forensics.Dir, format, form string) (_ *Printer, err error) {
+func (s *Selection) NewPrinter(a *cli.App, d *read.Dir, format, form string) (_ *Printer, err error) {
 	s.printer, err = NewPrinter(a, d, format, form, &s.Decoding)
 	return s.printer, err
 }
 
 // Each calls f for each selected record. It advances the cursor only after the output has been flushed. A record for which f
 // returns [transfer.ErrLeftOut] does not count toward --limit.
-func (s *Selection) Each(ctx context.Context, a *cli.App, d *forensics.Dir, f func(*read.LogRecord, read.Batch) error) error {
+func (s *Selection) Each(ctx context.Context, a *cli.App, d *read.Dir, f func(*read.LogRecord, read.Batch) error) error {
 	stores.ReportOmitted(ctx, a, d, &s.Queues, s.Range.From, s.Filter.Since)
 	next, n := s.Range.From, int64(0)
 	var failed error
@@ -72,7 +70,7 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *forensics.Dir, f fu
 	batches := d.BatchFinder()
 	defer batches.Close()
 	var batch read.Batch
-	needed := pushdown.Narrow(d, s.needed())
+	needed := find.Narrow(d, new(s.needed()))
 	records := func(yield func(read.LogRecord, error) bool) {
 		for limits := s.Range; ; limits = (read.LogRange{From: next, To: batch.End}) {
 			for r, err := range needed.Log(ctx, limits, a.Finding) {
@@ -86,7 +84,7 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *forensics.Dir, f fu
 			}
 		}
 	}
-	for r, err := range d.WithArchived(ctx, records, find.ArchiveOptions{Filter: s.Filter, Range: s.Range, Progress: s.archived}, a.Finding) {
+	for r, err := range find.WithArchived(ctx, d, records, find.ArchiveOptions{Filter: s.Filter, Range: s.Range, Progress: s.archived}, a.Finding) {
 		if ctx.Err() != nil {
 			failed = s.Cursor.Resumable(ctx.Err())
 			break
@@ -143,7 +141,7 @@ func (s *Selection) remarkOnKeys(a *cli.App, n int64) {
 }
 
 // conclude ends a walk. A call that continues at a cursor needs no reason for finding nothing new.
-func (s *Selection) conclude(ctx context.Context, a *cli.App, d *forensics.Dir, found bool, held *selection.Held) {
+func (s *Selection) conclude(ctx context.Context, a *cli.App, d *read.Dir, found bool, held *selection.Held) {
 	switch {
 	case s.Range != s.Chosen.Range:
 		a.Remarks(held.Remarks())
@@ -155,7 +153,7 @@ func (s *Selection) conclude(ctx context.Context, a *cli.App, d *forensics.Dir, 
 }
 
 // Count returns the number of rows that [Selection.Print] would print.
-func (s *Selection) Count(ctx context.Context, a *cli.App, d *forensics.Dir) (n int64, err error) {
+func (s *Selection) Count(ctx context.Context, a *cli.App, d *read.Dir) (n int64, err error) {
 	err = s.Each(ctx, a, d, func(*read.LogRecord, read.Batch) error {
 		n += s.rows()
 		return nil
@@ -171,21 +169,21 @@ func (s *Selection) needed() find.Filter {
 	return s.Filter
 }
 
-func (s *Selection) selects(d *forensics.Dir, r *read.LogRecord) bool {
+func (s *Selection) selects(d *read.Dir, r *read.LogRecord) bool {
 	if p := s.printer; p != nil {
 		s.inner = nil
 		if ListsMessages(p.format) && names.Added(string(r.Topic)) {
 			return false
 		}
 		if r.SysFlag.Has(message.FlagInnerBatch) && (p.Unpacks() || s.Filter.Where != nil) {
-			s.inner = d.Messages(&s.Filter, r)
+			s.inner = find.Messages(d, &s.Filter, r)
 			return s.inner != nil
 		}
 	}
 	if s.MessagesOnly && names.Added(string(r.Topic)) {
 		return !transfer.IsBookkeeping(r)
 	}
-	return d.Match(&s.Filter, r)
+	return find.Match(d, &s.Filter, r)
 }
 
 // Print prints the record that [Selection.Each] has just passed on.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -22,7 +21,7 @@ import (
 var errTailEnd = errors.New("the end of the log")
 
 // Tail prints the last matches, or those after --from or the cursor. With follow, it goes on with new records until ctx ends.
-func (s *Selection) Tail(ctx context.Context, a *cli.App, d *forensics.Dir, last int64, follow bool) (err error) {
+func (s *Selection) Tail(ctx context.Context, a *cli.App, d *read.Dir, last int64, follow bool) (err error) {
 	o := read.TailOptions{From: s.Range.From}
 	var at lastMatches
 	if o.From == 0 {
@@ -67,7 +66,7 @@ type lastMatches struct {
 }
 
 // findLast reads one segment after another, from the last.
-func (s *Selection) findLast(ctx context.Context, d *forensics.Dir, n int64) (lastMatches, error) {
+func (s *Selection) findLast(ctx context.Context, d *read.Dir, n int64) (lastMatches, error) {
 	segs, _, err := d.Segments(func(finding.Finding) {})
 	if err != nil || n <= 0 {
 		return lastMatches{from: -1}, err
@@ -101,17 +100,17 @@ func (s *Selection) findLast(ctx context.Context, d *forensics.Dir, n int64) (la
 }
 
 // rewindArchives makes the tail begin with the last n matches that are older than the log, and reports whether there are any.
-func (s *Selection) rewindArchives(ctx context.Context, a *cli.App, d *forensics.Dir, n int64) bool {
+func (s *Selection) rewindArchives(ctx context.Context, a *cli.App, d *read.Dir, n int64) bool {
 	type place struct {
 		queue  names.Queue
 		offset int64
 	}
 	var last []place
 	f := s.Chosen.Clone().Filter
-	for r, err := range d.WithArchived(ctx, nil, find.ArchiveOptions{Filter: f, Range: s.Range, ByTime: true, OlderOnly: true, Progress: s.archived}, a.Finding) {
+	for r, err := range find.WithArchived(ctx, d, nil, find.ArchiveOptions{Filter: f, Range: s.Range, ByTime: true, OlderOnly: true, Progress: s.archived}, a.Finding) {
 		if err != nil {
 			a.Trouble(err)
-		} else if d.Match(&f, &r) {
+		} else if find.Match(d, &f, &r) {
 			last = append(last[max(0, int64(len(last))+1-n):], place{names.Queue{Topic: string(r.Topic), ID: r.QueueID}, r.QueueOffset})
 		}
 	}
@@ -122,13 +121,13 @@ func (s *Selection) rewindArchives(ctx context.Context, a *cli.App, d *forensics
 }
 
 // tailRecords yields the records of a tail, with the archived messages from the same place on.
-func (s *Selection) tailRecords(ctx context.Context, a *cli.App, d *forensics.Dir, o read.TailOptions) iter.Seq2[read.LogRecord, error] {
+func (s *Selection) tailRecords(ctx context.Context, a *cli.App, d *read.Dir, o read.TailOptions) iter.Seq2[read.LogRecord, error] {
 	log := d.Tail(ctx, o, a.Finding)
 	if o.From < 0 {
 		return log
 	}
 	in := read.LogRange{From: o.From, To: s.Range.To}
-	return d.WithArchived(ctx, log, find.ArchiveOptions{Filter: s.Filter, Range: in, ByTime: true, Progress: s.archived}, a.Finding)
+	return find.WithArchived(ctx, d, log, find.ArchiveOptions{Filter: s.Filter, Range: in, ByTime: true, Progress: s.archived}, a.Finding)
 }
 
 // isBeyond reports whether a record lies at or after --to.
@@ -141,7 +140,7 @@ const tailInterval = 200 * time.Millisecond
 
 // printTail prints records until the tail ends. Saving the cursor syncs the disk, so it is not done for every record.
 // It leaves out the first surplus messages of a batch at o.From.
-func (s *Selection) printTail(ctx context.Context, a *cli.App, d *forensics.Dir, o read.TailOptions, surplus int64, held *selection.Held) (n int64, err error) {
+func (s *Selection) printTail(ctx context.Context, a *cli.App, d *read.Dir, o read.TailOptions, surplus int64, held *selection.Held) (n int64, err error) {
 	next, moved := o.From, false
 	var savedAt time.Time
 	save := func() error {

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 )
 
@@ -20,7 +20,7 @@ const (
 
 // Snapshot makes or resumes a snapshot. After a failure it removes its files, unless they include an earlier run's work.
 // If it has continued such work, it calls resumed with the number of files that it did not copy again.
-func Snapshot(ctx context.Context, d *forensics.Dir, target snapshot.Dir, to string, report func(finding.Finding), resumed func(reused int)) (_ *backup.Result, err error) {
+func Snapshot(ctx context.Context, d *read.Dir, target snapshot.Dir, to string, report func(finding.Finding), resumed func(reused int)) (_ *backup.Result, err error) {
 	t := &snapshotDir{Dir: target}
 	if t.work, err = workdir.Open(filepath.Clean(to)+".partial", "snapshot of "+absolutePath(t.From.Dir)); err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func Snapshot(ctx context.Context, d *forensics.Dir, target snapshot.Dir, to str
 	if t.work.Resumed {
 		t.Withdraw = t.journal.withdraw
 	}
-	s, err := d.Snapshot(ctx, t, report)
+	s, err := backup.Run(ctx, d, t, report)
 	if err == nil {
 		err = t.save()
 	}
@@ -59,7 +59,7 @@ type snapshotDir struct {
 	reused  int // files
 }
 
-// Reuse implements forensics.ResumableTarget.
+// Reuse implements snapshot.Keeper.
 func (s *snapshotDir) Reuse(name, version string) bool {
 	if c, err := describeCopy(s.File(name), name, version); err != nil || c != s.journal.earlier[name] {
 		return false
@@ -69,7 +69,7 @@ func (s *snapshotDir) Reuse(name, version string) bool {
 	return true
 }
 
-// Copied implements forensics.ResumableTarget.
+// Copied implements snapshot.Keeper.
 func (s *snapshotDir) Copied(name, version string) error {
 	c, err := describeCopy(s.File(name), name, version)
 	if err != nil {
@@ -83,7 +83,7 @@ func (s *snapshotDir) Copied(name, version string) error {
 	return s.save()
 }
 
-// Share implements forensics.SnapshotTarget.
+// Share implements snapshot.Target.
 func (s *snapshotDir) Share(name string) error {
 	if s.journal.earlier[name].Version != "" { // an attempt to share would discard that copy
 		return errors.ErrUnsupported

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/tarball"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -48,7 +48,7 @@ func withArchive(a *cli.App, name string, f func(fs.FS) error) (err error) {
 		defer func() { err = errors.Join(err, spool.Close()) }()
 		plain = io.NewSectionReader(spool, 0, spool.Size())
 	}
-	fsys, err := forensics.OpenArchive(plain, plain.Size())
+	fsys, err := read.OpenArchive(plain, plain.Size())
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -63,7 +63,7 @@ func WithUnpacked(a *cli.App, name string, f func(dir string) error) (err error)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	err = withArchive(a, name, func(fsys fs.FS) error {
-		if _, err := forensics.Open(fsys); err != nil {
+		if _, err := read.Open(fsys); err != nil {
 			return unpackError(a, name, err)
 		}
 		return unpackError(a, name, tarball.Extract(a.Verb.Context(), fsys, dir, unpackLimit(a)))

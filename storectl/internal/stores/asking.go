@@ -9,7 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/backup/ask"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -47,7 +47,7 @@ func (r *Asking) AddTo(cmd *cobra.Command) {
 }
 
 // Ask is [Read] that also takes the URL of a backup.
-func Ask(a *cli.App, r *Asking, name string, f func(*forensics.Dir) error) error {
+func Ask(a *cli.App, r *Asking, name string, f func(*read.Dir) error) error {
 	if buckets.IsURL(name) {
 		d, err := r.open(a, name)
 		if err != nil {
@@ -62,7 +62,7 @@ func Ask(a *cli.App, r *Asking, name string, f func(*forensics.Dir) error) error
 	return Read(a, &r.reading, name, f)
 }
 
-func (r *Asking) open(a *cli.App, url string) (*forensics.Dir, error) {
+func (r *Asking) open(a *cli.App, url string) (*read.Dir, error) {
 	for _, flag := range notForBackups {
 		if a.Verb.Flags().Changed(flag[0]) {
 			return nil, fmt.Errorf("--%s does not work on a URL, because %s: leave it out, or run storectl restore first", flag[0], flag[1])
@@ -96,7 +96,7 @@ func (r *Asking) open(a *cli.App, url string) (*forensics.Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
 	}
-	return forensics.Open(log)
+	return read.Open(log)
 }
 
 // reportLocked says which of the wanted records need a missing key. The verb goes on with the others, unless its cursor

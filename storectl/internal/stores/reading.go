@@ -15,8 +15,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -24,7 +25,6 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
-	"github.com/rocketstore/rocketstore/storectl/internal/input"
 )
 
 // Reading holds the flags that the read-only verbs share: the log's directories and the expected file sizes.
@@ -45,7 +45,7 @@ func (r *Reading) AddTo(cmd *cobra.Command) {
 }
 
 // PrintReadTime prints when a store was read, if a broker may be running on it. Later changes are not in the output.
-func PrintReadTime(a *cli.App, d *forensics.Dir, at time.Time) {
+func PrintReadTime(a *cli.App, d *read.Dir, at time.Time) {
 	switch {
 	case d.Clean(), buckets.IsURL(a.Verb.Flags().Arg(0)):
 	case a.JSON:
@@ -56,24 +56,24 @@ func PrintReadTime(a *cli.App, d *forensics.Dir, at time.Time) {
 }
 
 // Read is [WithDir] that first reports a missing commit log. The verb still runs, and shows what is left.
-func Read(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) error {
-	return WithDir(a, r, name, func(d *forensics.Dir) error {
+func Read(a *cli.App, r *Reading, name string, f func(*read.Dir) error) error {
+	return WithDir(a, r, name, func(d *read.Dir) error {
 		reportMissingLog(a, d, name)
 		return f(d)
 	})
 }
 
 // ReadAll is [Read] for a verb that describes the whole store. It also warns of the parts that are not read.
-func ReadAll(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) error {
-	return Read(a, r, name, func(d *forensics.Dir) error {
+func ReadAll(a *cli.App, r *Reading, name string, f func(*read.Dir) error) error {
+	return Read(a, r, name, func(d *read.Dir) error {
 		WarnOfUnread(a, d, "", nil)
 		return f(d)
 	})
 }
 
 // ReadDerived is [Read] for a verb that can work on the result of a rebuild, which has no log.
-func ReadDerived(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) error {
-	return WithDir(a, r, name, func(d *forensics.Dir) error {
+func ReadDerived(a *cli.App, r *Reading, name string, f func(*read.Dir) error) error {
+	return WithDir(a, r, name, func(d *read.Dir) error {
 		if !IsRebuilt(d) {
 			reportMissingLog(a, d, name)
 		}
@@ -82,7 +82,7 @@ func ReadDerived(a *cli.App, r *Reading, name string, f func(*forensics.Dir) err
 }
 
 // WithDir opens a store directory, or an archive of one, and calls f with it.
-func WithDir(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) error {
+func WithDir(a *cli.App, r *Reading, name string, f func(*read.Dir) error) error {
 	info, err := os.Stat(name)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) 
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	use := func(fsys fs.FS) error {
-		d, err := forensics.Open(input.WithLogs(fsys, logs))
+		d, err := read.Open(storefs.WithLogDirs(fsys, logs))
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -142,8 +142,8 @@ func (r *Reading) Logs(name string) ([]string, error) {
 }
 
 // Catalog reads the trims, deleted topics and values of a store, and reports what it cannot read.
-func Catalog(ctx context.Context, a *cli.App, d *forensics.Dir) *forensics.Catalog {
-	c, err := d.Catalog(ctx, a.Finding)
+func Catalog(ctx context.Context, a *cli.App, d *read.Dir) *removal.Catalog {
+	c, err := removal.ReadCatalog(ctx, d, a.Finding)
 	if err != nil && ctx.Err() == nil {
 		a.Trouble(fmt.Errorf("removed messages may look as if they were still served: %w", err))
 	}
@@ -151,7 +151,7 @@ func Catalog(ctx context.Context, a *cli.App, d *forensics.Dir) *forensics.Catal
 }
 
 // resolveRetriesIn lets --where use the tables of a store to find the real topic of a POP retry.
-func resolveRetriesIn(a *cli.App, d *forensics.Dir) {
+func resolveRetriesIn(a *cli.App, d *read.Dir) {
 	if s := flags.Running(a); s != nil {
 		s.Bind(d, a.Finding)
 	}

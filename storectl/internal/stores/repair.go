@@ -8,7 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -40,8 +40,8 @@ func Repair(a *cli.App, dir string, o *rocketstore.Options, dry bool, f func(*re
 
 // reportNothing prints why a repair had nothing to do. It reports an incomplete log first, so that the store does not look sound.
 func reportNothing(a *cli.App, dir string, o *rocketstore.Options, why error) error {
-	return WithDir(a, &Reading{LogDirs: o.LogDirs}, dir, func(d *forensics.Dir) error {
-		if f, missing := input.MissingLog(a.Verb.Context(), d); missing {
+	return WithDir(a, &Reading{LogDirs: o.LogDirs}, dir, func(d *read.Dir) error {
+		if f, missing := d.MissingLogOrFragment(a.Verb.Context()); missing {
 			a.Finding(f)
 			return nil
 		}

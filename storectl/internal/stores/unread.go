@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -15,20 +14,19 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
-	"github.com/rocketstore/rocketstore/storectl/internal/input"
 )
 
 // IsRebuilt reports whether a directory holds nothing but files that rebuild writes.
-func IsRebuilt(d *forensics.Dir) bool {
+func IsRebuilt(d *read.Dir) bool {
 	written := []string{recovery.QueueDir, recovery.IndexDir, derive.TransactionDir, recovery.CheckpointFile}
-	entries, err := volume.ReadDir(d.FS(), ".")
+	entries, err := volume.ReadDir(d.FS, ".")
 	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return !slices.Contains(written, e.Name()) && !strings.HasPrefix(e.Name(), "rebuild")
 	})
 }
 
-func reportMissingLog(a *cli.App, d *forensics.Dir, name string) {
-	if f, missing := input.MissingLog(a.Verb.Context(), d); missing {
+func reportMissingLog(a *cli.App, d *read.Dir, name string) {
+	if f, missing := d.MissingLogOrFragment(a.Verb.Context()); missing {
 		if a.Verb.Name() == "diff" {
 			f.Text = name + ": " + f.Text
 		}
@@ -37,9 +35,9 @@ func reportMissingLog(a *cli.App, d *forensics.Dir, name string) {
 }
 
 // WithLog is [WithDir] for a verb that changes a store. It refuses one whose log is missing.
-func WithLog(a *cli.App, logDirs []string, dir string, f func(*forensics.Dir) error) error {
-	return WithDir(a, &Reading{LogDirs: logDirs}, dir, func(d *forensics.Dir) error {
-		if lack, missing := input.MissingLog(a.Verb.Context(), d); missing {
+func WithLog(a *cli.App, logDirs []string, dir string, f func(*read.Dir) error) error {
+	return WithDir(a, &Reading{LogDirs: logDirs}, dir, func(d *read.Dir) error {
+		if lack, missing := d.MissingLogOrFragment(a.Verb.Context()); missing {
 			return fmt.Errorf("%s: %s", dir, lack.Text)
 		}
 		return f(d)
@@ -48,7 +46,7 @@ func WithLog(a *cli.App, logDirs []string, dir string, f func(*forensics.Dir) er
 
 // WarnOfUnread warns of the unread parts that concern a topic and queue, and reports whether a broker may serve such messages from
 // them. "" means any topic, and nil any queue.
-func WarnOfUnread(a *cli.App, d *forensics.Dir, topic string, queue *int32) (holds bool) {
+func WarnOfUnread(a *cli.App, d *read.Dir, topic string, queue *int32) (holds bool) {
 	set := d.Archives()
 	defer set.Close()
 	for _, p := range set.Unread {
@@ -62,7 +60,7 @@ func WarnOfUnread(a *cli.App, d *forensics.Dir, topic string, queue *int32) (hol
 
 // RemarkOnArchives names the archives of the chosen queues, for a verb that leaves them out. format has one %s. It reports whether
 // there are any.
-func RemarkOnArchives(a *cli.App, d *forensics.Dir, c *flags.Queues, format string) (found bool) {
+func RemarkOnArchives(a *cli.App, d *read.Dir, c *flags.Queues, format string) (found bool) {
 	set := d.Archives()
 	defer set.Close()
 	for _, p := range c.Places() {
@@ -75,7 +73,7 @@ func RemarkOnArchives(a *cli.App, d *forensics.Dir, c *flags.Queues, format stri
 }
 
 // WarnOfChosen is WarnOfUnread for all chosen queues.
-func WarnOfChosen(a *cli.App, d *forensics.Dir, c *flags.Queues) (holds bool) {
+func WarnOfChosen(a *cli.App, d *read.Dir, c *flags.Queues) (holds bool) {
 	for _, p := range c.Places() {
 		holds = WarnOfUnread(a, d, p.Topic, p.Queue) || holds
 	}
@@ -89,14 +87,14 @@ func WarnOfPart(a *cli.App, file, text string) {
 
 // ReportOmitted warns of unread parts that may hold messages of the chosen queues from a physical offset and time on. It raises the exit
 // status unless the selection begins inside the log, which has every message from its first record on.
-func ReportOmitted(ctx context.Context, a *cli.App, d *forensics.Dir, c *flags.Queues, from, since int64) {
+func ReportOmitted(ctx context.Context, a *cli.App, d *read.Dir, c *flags.Queues, from, since int64) {
 	if WarnOfChosen(a, d, c) && !beginsInLog(ctx, d, from, since) {
 		a.Raise(cli.StatusFindings)
 	}
 }
 
 // beginsInLog reports whether the log reaches back to a physical offset, or to before a store time in ms. 0 means no bound.
-func beginsInLog(ctx context.Context, d *forensics.Dir, from, since int64) bool {
+func beginsInLog(ctx context.Context, d *read.Dir, from, since int64) bool {
 	if from <= 0 && since <= 0 {
 		return false
 	}

@@ -15,9 +15,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -156,9 +156,9 @@ func requireAccount(t *testing.T, want *account, s *rocketstore.Store) {
 
 func requireHealthy(t *testing.T, dir string) {
 	t.Helper()
-	d, err := forensics.Open(os.DirFS(dir))
+	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), check.Options{}) {
+	for f, err := range check.Run(t.Context(), d, check.Options{}) {
 		require.NoError(t, err)
 		require.NotEqual(t, finding.Error, f.Severity, f.String())
 	}

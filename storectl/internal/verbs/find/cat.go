@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
@@ -48,7 +48,7 @@ broker may be running on the store, standard error shows when the store was read
 			if err := s.Prepare(a); err != nil {
 				return err
 			}
-			return stores.Ask(a, &r, args[0], s.Resuming(a, format, func(d *forensics.Dir) error {
+			return stores.Ask(a, &r, args[0], s.Resuming(a, format, func(d *read.Dir) error {
 				p, err := s.NewPrinter(a, d, format, body)
 				if err != nil {
 					return err
@@ -71,7 +71,7 @@ broker may be running on the store, standard error shows when the store was read
 	return cmd
 }
 
-func printCount(ctx context.Context, a *cli.App, d *forensics.Dir, s *records.Selection) error {
+func printCount(ctx context.Context, a *cli.App, d *read.Dir, s *records.Selection) error {
 	n, err := s.Count(ctx, a, d)
 	switch {
 	case err != nil:

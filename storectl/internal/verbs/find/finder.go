@@ -8,12 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
-	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/message"
@@ -68,7 +66,7 @@ func (f *finder) way() string {
 }
 
 // lookups returns one lookup for each value of the leading flag.
-func (f *finder) lookups(ctx context.Context, a *cli.App, d *forensics.Dir) (all []lookup) {
+func (f *finder) lookups(ctx context.Context, a *cli.App, d *read.Dir) (all []lookup) {
 	way, o := f.way(), find.Options{MaxScan: f.maxScan, Looked: &f.looked, Unpack: true}
 	add := func(value any, searches ...matches) {
 		all = append(all, lookup{fmt.Sprintf("--%s %v", way, value), searches})
@@ -76,7 +74,7 @@ func (f *finder) lookups(ctx context.Context, a *cli.App, d *forensics.Dir) (all
 	inPlaces := func(want find.Filter) (searches []matches) {
 		for _, p := range f.Places() {
 			want.Topic, want.Queue = p.Topic, p.Queue
-			searches = append(searches, d.Search(ctx, want, o, a.Finding))
+			searches = append(searches, find.Anywhere(ctx, d, want, o, a.Finding))
 		}
 		return searches
 	}
@@ -84,7 +82,7 @@ func (f *finder) lookups(ctx context.Context, a *cli.App, d *forensics.Dir) (all
 	fields.Where = nil // it runs once, on the results
 	switch way {
 	case "arguments":
-		add("", d.Search(ctx, *f.named, o, a.Finding))
+		add("", find.Anywhere(ctx, d, *f.named, o, a.Finding))
 	case "offset":
 		for _, offset := range f.offsets {
 			add(offset, recordAt(a, d, offset))
@@ -103,16 +101,16 @@ func (f *finder) lookups(ctx context.Context, a *cli.App, d *forensics.Dir) (all
 		}
 	case "time":
 		fields.Since = f.time
-		add("", d.WithArchived(ctx, d.FromTime(ctx, f.time, fields, a.Finding), find.ArchiveOptions{Filter: fields, ByTime: true}, a.Finding))
+		add("", find.WithArchived(ctx, d, find.FromTime(ctx, d, f.time, fields, a.Finding), find.ArchiveOptions{Filter: fields, ByTime: true}, a.Finding))
 	default:
-		log := pushdown.Narrow(d, fields).Log(ctx, f.Chosen.Range, a.Finding)
-		add("", d.WithArchived(ctx, log, find.ArchiveOptions{Filter: fields, Range: f.Chosen.Range}, a.Finding))
+		log := find.Narrow(d, &fields).Log(ctx, f.Chosen.Range, a.Finding)
+		add("", find.WithArchived(ctx, d, log, find.ArchiveOptions{Filter: fields, Range: f.Chosen.Range}, a.Finding))
 	}
 	return all
 }
 
 // narrow yields the results of a search that pass the other flags. Only --offset, --time and its own id find a batch as a whole.
-func (f *finder) narrow(d *forensics.Dir, found matches) matches {
+func (f *finder) narrow(d *read.Dir, found matches) matches {
 	way := f.way()
 	rest := f.Chosen.Bounded(way)
 	ofMessages := slices.ContainsFunc(f.Given(), func(flag string) bool { return flag != "topic" && flag != "queue" && flag != way })
@@ -120,14 +118,14 @@ func (f *finder) narrow(d *forensics.Dir, found matches) matches {
 	return func(yield func(read.LogRecord, error) bool) {
 		for r, err := range found {
 			if err == nil && unpacks && r.SysFlag.Has(message.FlagInnerBatch) {
-				for _, m := range d.Messages(&rest, &r) {
+				for _, m := range find.Messages(d, &rest, &r) {
 					if !yield(m, nil) {
 						return
 					}
 				}
 				continue
 			}
-			passes := err != nil || d.Match(&rest, &r)
+			passes := err != nil || find.Match(d, &rest, &r)
 			if passes && !yield(r, err) {
 				return
 			}
@@ -136,7 +134,7 @@ func (f *finder) narrow(d *forensics.Dir, found matches) matches {
 }
 
 // search yields each match once, if keep accepts it. Among several keys, ids or offsets, it names those without a match.
-func (f *finder) search(ctx context.Context, a *cli.App, d *forensics.Dir, keep func(*read.LogRecord) bool) matches {
+func (f *finder) search(ctx context.Context, a *cli.App, d *read.Dir, keep func(*read.LogRecord) bool) matches {
 	return func(yield func(read.LogRecord, error) bool) {
 		type place struct {
 			file                        string
@@ -192,7 +190,7 @@ func (f *finder) reportUnmetKeys(a *cli.App) {
 }
 
 // each visits up to limit matches that keep accepts; 0 means all. It then says what was searched, and explains an empty answer.
-func (f *finder) each(ctx context.Context, a *cli.App, d *forensics.Dir, limit int64,
+func (f *finder) each(ctx context.Context, a *cli.App, d *read.Dir, limit int64,
 	keep func(*read.LogRecord) bool, visit func(*read.LogRecord) error,
 ) error {
 	n := int64(0)
@@ -225,7 +223,7 @@ func (f *finder) each(ctx context.Context, a *cli.App, d *forensics.Dir, limit i
 	return ctx.Err()
 }
 
-func (f *finder) conclude(ctx context.Context, a *cli.App, d *forensics.Dir, found, enough bool) {
+func (f *finder) conclude(ctx context.Context, a *cli.App, d *read.Dir, found, enough bool) {
 	if !found && a.Status() < cli.StatusTrouble { // after a read error, the record may still exist
 		a.Missing(errNoRecord)
 	}
@@ -246,7 +244,7 @@ func (f *finder) conclude(ctx context.Context, a *cli.App, d *forensics.Dir, fou
 
 // eachMessage visits one record of each chosen message, for a verb that follows a message through its copies by itself.
 // It prints a heading before each.
-func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *forensics.Dir, limit int64, tell func(*read.LogRecord) error) error {
+func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *read.Dir, limit int64, tell func(*read.LogRecord) error) error {
 	onlyCopies := map[string]bool{} // by unique key; the messages of a batch may share one
 	return f.each(ctx, a, d, limit, func(r *read.LogRecord) bool {
 		topic, _, _ := pending.Destination(r)
@@ -274,7 +272,7 @@ func uniqueKey(r *read.LogRecord) string {
 }
 
 // recordAt yields the record at a physical offset, if there is one.
-func recordAt(a *cli.App, d *forensics.Dir, offset int64) matches {
+func recordAt(a *cli.App, d *read.Dir, offset int64) matches {
 	return func(yield func(read.LogRecord, error) bool) {
 		if r, ok, err := d.RecordAt(offset, a.Finding); ok || err != nil {
 			yield(r, err)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -58,7 +57,7 @@ The exit status is 1 if no record matches, or none for one of several keys, ids 
 			if err != nil {
 				return err
 			}
-			return stores.Ask(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Ask(a, &r, args[0], func(d *read.Dir) error {
 				input.ReportIncomplete(a, d, 0)
 				p, err := records.NewPrinter(a, d, format, body, &g.Decoding)
 				if err != nil {
@@ -122,7 +121,7 @@ func printMatches(ctx context.Context, a *cli.App, p *records.Printer, g *finder
 	}
 	return g.each(ctx, a, p.Dir, limit, served, func(r *read.LogRecord) error {
 		if p.Unpacks() {
-			return p.PrintAll(p.Dir.Messages(&find.Filter{}, r), records.BatchOf(a, batches, r))
+			return p.PrintAll(find.Messages(p.Dir, &find.Filter{}, r), records.BatchOf(a, batches, r))
 		}
 		return p.Print(r, records.BatchOf(a, batches, r))
 	})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -50,7 +50,7 @@ func pendingVerb(a *cli.App) *cobra.Command {
 			if err := s.Prepare(a); err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
 				defer stores.PrintReadTime(a, d, time.Now())
 				p, err := records.NewPendingPrinter(a, d, format, body, &s.Decoding)
 				if err != nil {

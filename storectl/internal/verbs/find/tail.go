@@ -3,7 +3,7 @@ package find
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
@@ -30,7 +30,7 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 			if err := s.Prepare(a); err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
 				input.ReportIncomplete(a, d, s.Range.From)
 				p, err := s.NewPrinter(a, d, format, body)
 				if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
@@ -158,7 +157,7 @@ func traceStore(a *cli.App, r *stores.Reading, chosen *finder, args []string, to
 		chosen.named = &find.Filter{ID: args[1]}
 	}
 	ctx := a.Verb.Context()
-	return stores.Read(a, r, args[0], func(d *forensics.Dir) error {
+	return stores.Read(a, r, args[0], func(d *read.Dir) error {
 		input.ReportIncomplete(a, d, 0)
 		defer stores.PrintReadTime(a, d, time.Now())
 		if chosen.Given() == nil {
@@ -180,8 +179,8 @@ func traceStore(a *cli.App, r *stores.Reading, chosen *finder, args []string, to
 }
 
 // printEvents prints the history of one message.
-func printEvents(ctx context.Context, a *cli.App, d *forensics.Dir, id, topic string) error {
-	events, err := d.Trace(ctx, id, why.TraceOptions{Topic: topic, MaxScan: defaultScan}, a.Finding)
+func printEvents(ctx context.Context, a *cli.App, d *read.Dir, id, topic string) error {
+	events, err := why.Trace(ctx, d, id, why.TraceOptions{Topic: topic, MaxScan: defaultScan}, a.Finding)
 	if err != nil {
 		return err
 	}

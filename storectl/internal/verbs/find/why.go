@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
@@ -57,7 +56,7 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 			if err := chosen.Compile(a); err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
 				input.ReportIncomplete(a, d, 0)
 				ctx := cmd.Context()
 				if chosen.Given() == nil {
@@ -114,7 +113,7 @@ func requestFor(r *read.LogRecord, q why.Request, topics []string) why.Request {
 }
 
 // explainAbsence explains why the store lacks the message that the arguments name. topic may be empty.
-func explainAbsence(ctx context.Context, a *cli.App, d *forensics.Dir, topic string) {
+func explainAbsence(ctx context.Context, a *cli.App, d *read.Dir, topic string) {
 	var spec selection.Spec
 	if topic != "" {
 		spec.Topics = []string{topic}
@@ -125,7 +124,7 @@ func explainAbsence(ctx context.Context, a *cli.App, d *forensics.Dir, topic str
 }
 
 // answerGroups prints one answer for each group.
-func answerGroups(ctx context.Context, a *cli.App, d *forensics.Dir, q why.Request, groups flags.Several[string]) error {
+func answerGroups(ctx context.Context, a *cli.App, d *read.Dir, q why.Request, groups flags.Several[string]) error {
 	for _, q.Group = range groups.OrZero() {
 		if len(groups) > 1 && !a.JSON {
 			fmt.Fprintf(a.Out, "group %s:\n", cli.Printable(q.Group))
@@ -138,8 +137,8 @@ func answerGroups(ctx context.Context, a *cli.App, d *forensics.Dir, q why.Reque
 }
 
 // answerWhy prints the answer to one request.
-func answerWhy(ctx context.Context, a *cli.App, d *forensics.Dir, q why.Request) error {
-	w, err := d.Why(ctx, q, a.Finding)
+func answerWhy(ctx context.Context, a *cli.App, d *read.Dir, q why.Request) error {
+	w, err := why.Run(ctx, d, q, a.Finding)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -97,14 +97,14 @@ func runErase(ctx context.Context, a *cli.App, dir string, e *erasing) error {
 	if err := checkErasable(a, dir, e.logDirs); err != nil {
 		return err
 	}
-	return stores.WithLog(a, e.logDirs, dir, func(d *forensics.Dir) error {
+	return stores.WithLog(a, e.logDirs, dir, func(d *read.Dir) error {
 		input.ReportIncomplete(a, d, 0)
 		return eraseIn(ctx, a, dir, d, e)
 	})
 }
 
 // eraseIn erases in the store d, which lies in dir, and prints the receipt.
-func eraseIn(ctx context.Context, a *cli.App, dir string, d *forensics.Dir, e *erasing) error {
+func eraseIn(ctx context.Context, a *cli.App, dir string, d *read.Dir, e *erasing) error {
 	urls, err := e.knownBackups(dir)
 	if err != nil {
 		return err

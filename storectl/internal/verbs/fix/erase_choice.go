@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -30,7 +30,7 @@ func (e *erasing) compile(a *cli.App) error {
 }
 
 // options returns the condition of the flags for the store d in dir. Without a flag, an erase only finishes an interrupted one.
-func (e *erasing) options(dir string, d *forensics.Dir) erase.Options {
+func (e *erasing) options(dir string, d *read.Dir) erase.Options {
 	if len(e.Spec.Args()) == 0 { // also for --from 0 alone
 		return erase.Options{Dir: dir}
 	}
@@ -38,7 +38,7 @@ func (e *erasing) options(dir string, d *forensics.Dir) erase.Options {
 		f, m := s.Bounded(), read.LogRecord{InBatch: true} // erase unpacks batches itself
 		return func(r *commitlog.Record) bool {
 			m.Record = *r
-			matches := d.Match(&f, &m)
+			matches := find.Match(d, &f, &m)
 			if matches {
 				s.CountKeys(r)
 			}
@@ -82,7 +82,7 @@ func (e *erasing) checkLack(p *erase.Plan) error {
 //
 // An earlier erase may have blanked every message that had a field. So in a store with erased messages, an absent field is a
 // mistake only if other messages have one that is spelled almost alike.
-func (e *erasing) reportDoubts(ctx context.Context, a *cli.App, d *forensics.Dir, p *erase.Plan) {
+func (e *erasing) reportDoubts(ctx context.Context, a *cli.App, d *read.Dir, p *erase.Plan) {
 	if p.Skipped > 0 {
 		a.Missing(fmt.Errorf("records that --where could not judge, and that stay: %d; leave out other topics with --topic, or use --text", p.Skipped))
 	}

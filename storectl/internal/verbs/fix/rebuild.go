@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/tool/workdir"
@@ -54,7 +54,7 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 				return err
 			}
 			o.Sizes = r.Sizes
-			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
 				all := what == "all"
 				withTransactions := all && d.HasStateTable()
 				o.Derived = rebuild.Derived{
@@ -79,7 +79,7 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 }
 
 // rebuildInto runs or resumes a rebuild, and prints its totals.
-func rebuildInto(ctx context.Context, a *cli.App, d *forensics.Dir, to string, account volume.Owner, o rebuild.Options) error {
+func rebuildInto(ctx context.Context, a *cli.App, d *read.Dir, to string, account volume.Owner, o rebuild.Options) error {
 	if err := account.MkdirAll(to, 0o700); err != nil { // the store may be private too
 		return err
 	}
@@ -88,7 +88,7 @@ func rebuildInto(ctx context.Context, a *cli.App, d *forensics.Dir, to string, a
 		return err
 	}
 	defer func() { _ = fsys.(io.Closer).Close() }() // Rebuild syncs what it writes
-	made, err := d.Rebuild(ctx, fsys, o, a.Finding)
+	made, err := rebuild.Run(ctx, d, fsys, o, a.Finding)
 	if err == nil {
 		err = giveEntries(account, to)
 	}

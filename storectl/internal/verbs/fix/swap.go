@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -36,8 +36,8 @@ A rebuild of one topic, queue or log range replaces only that part. An interrupt
 			if err != nil {
 				return err
 			}
-			defer func() { _ = made.(io.Closer).Close() }()                         // only read
-			return stores.WithLog(a, logDirs, args[0], func(*forensics.Dir) error { // without a log, the old files are all that is left
+			defer func() { _ = made.(io.Closer).Close() }()                    // only read
+			return stores.WithLog(a, logDirs, args[0], func(*read.Dir) error { // without a log, the old files are all that is left
 				return repairing(cmd.Context(), a, args[0], logDirs, dry, func(r *repair.Repair) (*repair.Journal, error) {
 					return r.Swap(cmd.Context(), made)
 				})

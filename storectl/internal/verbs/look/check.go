@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -34,7 +34,7 @@ printed as they come, and only once. FILE is removed when the check completes. A
 transactions or batch queues is always checked from the start.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
 				stats := &check.Stats{}
 				o.Stats = stats
 				bar := a.Progress()
@@ -48,7 +48,7 @@ transactions or batch queues is always checked from the start.`,
 				if cursor != "" { // a resumed check does not repeat them, and a kill would lose those that wait
 					out.hold = 0
 				}
-				for f, err := range d.Check(cmd.Context(), o) {
+				for f, err := range check.Run(cmd.Context(), d, o) {
 					bar.Clear()
 					switch {
 					case err != nil && cmd.Context().Err() != nil:

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -63,7 +63,7 @@ func worstFirst(x, y finding.Severity) int {
 }
 
 // finish prints the verdict, the loss, the advice, the findings, and what was checked.
-func (o *checkOutput) finish(d *forensics.Dir, s *check.Stats, began time.Time) error {
+func (o *checkOutput) finish(d *read.Dir, s *check.Stats, began time.Time) error {
 	problems := o.summary.Problems(d.Store)
 	v := verdict.Of(s, problems, o.a.Status() == cli.StatusTrouble, d.Store)
 	if o.a.JSON {

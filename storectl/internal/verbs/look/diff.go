@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/diff"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
@@ -55,7 +55,7 @@ type comparing struct {
 	max     int
 	export  string // "first", "second" or ""
 	details bool
-	dirs    [2]*forensics.Dir
+	dirs    [2]*read.Dir
 }
 
 // diffLine is the result of diff in JSON.
@@ -77,9 +77,9 @@ func diffVerb(a *cli.App) *cobra.Command {
 				return err
 			}
 			second.LogDirs = input.UseMovedLog(a, args[1]) // --commitlog refers to the first
-			return stores.ReadDerived(a, &first, args[0], func(d1 *forensics.Dir) error {
-				return stores.ReadDerived(a, &second, args[1], func(d2 *forensics.Dir) error {
-					c.dirs = [2]*forensics.Dir{d1, d2}
+			return stores.ReadDerived(a, &first, args[0], func(d1 *read.Dir) error {
+				return stores.ReadDerived(a, &second, args[1], func(d2 *read.Dir) error {
+					c.dirs = [2]*read.Dir{d1, d2}
 					preferOwnTiered(d1)
 					preferOwnTiered(d2)
 					reportNotCompared(a, args, d1, d2)
@@ -146,7 +146,7 @@ func (c *comparing) runOnAll(ctx context.Context) (err error) {
 	a, line := c.app, diffLine{}
 	c.details = c.details || a.JSON || slices.ContainsFunc(c.dirs[:], stores.IsRebuilt)
 	o := diff.Options{Max: cmp.Or(c.max, defaultOfZeroMax), FingerprintsOnly: !c.details}
-	if line.Result, err = forensics.Diff(ctx, c.dirs[0], c.dirs[1], o, func(f finding.Finding) { printDifference(a, f) }); err != nil {
+	if line.Result, err = diff.Run(ctx, c.dirs[0], c.dirs[1], o, func(f finding.Finding) { printDifference(a, f) }); err != nil {
 		return err
 	}
 	if line.differs() {
@@ -166,7 +166,7 @@ func (c *comparing) runOnAll(ctx context.Context) (err error) {
 func (l diffLine) differs() bool { return l.Findings > 0 || len(l.Different) > 0 }
 
 // preferOwnTiered drops --tiered for a store that has no tiered storage, or has it inside.
-func preferOwnTiered(d *forensics.Dir) {
+func preferOwnTiered(d *read.Dir) {
 	named := d.TieredDir
 	d.TieredDir = ""
 	t, err := d.Tiered()
@@ -238,7 +238,7 @@ func describeFileDiff(f diff.File) string {
 }
 
 // reportNotCompared warns of the unread parts of two stores. If messages are compared, those parts make the result incomplete.
-func reportNotCompared(a *cli.App, names []string, dirs ...*forensics.Dir) {
+func reportNotCompared(a *cli.App, names []string, dirs ...*read.Dir) {
 	for i, d := range dirs {
 		set := d.Archives()
 		for _, p := range set.Unread {

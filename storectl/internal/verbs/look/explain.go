@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/explain"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -33,8 +33,8 @@ With --tiered, FILE may also lie in that folder.`,
 			if err != nil {
 				return fmt.Errorf("OFFSET %s is not a number", args[2])
 			}
-			return stores.ReadDerived(a, &r, args[0], func(d *forensics.Dir) error {
-				x, err := d.Explain(filepath.ToSlash(args[1]), offset)
+			return stores.ReadDerived(a, &r, args[0], func(d *read.Dir) error {
+				x, err := explain.Byte(d, filepath.ToSlash(args[1]), offset)
 				if err != nil {
 					return err
 				}

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -32,8 +32,8 @@ that file before RocketMQ opens the store.
 With --json the result is one object that includes the findings.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadAll(a, &r, args[0], func(d *forensics.Dir) error {
-				id, err := d.Identify(cmd.Context())
+			return stores.ReadAll(a, &r, args[0], func(d *read.Dir) error {
+				id, err := identify.Run(cmd.Context(), d)
 				if err != nil {
 					return err
 				}
@@ -57,11 +57,11 @@ With --json the result is one object that includes the findings.`,
 }
 
 // furtherSettings returns the lines of broker.conf that a store needs besides the sizes of its identity.
-func furtherSettings(ctx context.Context, d *forensics.Dir) (settings []string) {
+func furtherSettings(ctx context.Context, d *read.Dir) (settings []string) {
 	if d.OffsetsFile() == config.LMQOffsetsFile {
 		settings = append(settings, "enableLmq=true") // or RocketMQ finds no group's offsets
 	}
-	fsys := mappedfile.IOFS(d.FS())
+	fsys := mappedfile.IOFS(d.FS)
 	files, _ := timerlog.Files(fsys) // check reports what cannot be read
 	if shape, err := timerlog.ReadShape(fsys); err == nil && len(files) > 0 {
 		settings = append(settings, fmt.Sprint("mappedFileSizeTimerLog=", shape.FileSize), fmt.Sprint("timerPrecisionMs=", shape.Precision))
@@ -79,7 +79,7 @@ const (
 
 // timerBuffer returns the maxMessageSize that RocketMQ needs for the timers of a store. It reads each whole record into a buffer
 // of about that size, although the setting limits only the body. A larger record stops its timer.
-func timerBuffer(ctx context.Context, d *forensics.Dir) (size int64) {
+func timerBuffer(ctx context.Context, d *read.Dir) (size int64) {
 	for u, err := range d.Queues(ctx, read.QueueFilter{Topic: names.TimerTopic}, func(finding.Finding) {}) {
 		if err == nil && u.Valid() && !u.IsFiller() { // check reports the rest
 			size = max(size, int64(u.Size)+rollRoom)

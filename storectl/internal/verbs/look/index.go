@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -47,9 +47,9 @@ With --json, the header has "slots", the used slots as [slot, newest entry]. Eac
 its number.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadDerived(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.ReadDerived(a, &r, args[0], func(d *read.Dir) error {
 				stores.RemarkOnArchives(a, d, &flags.Queues{}, "this index leads into the commit log; get --key also searches %s")
-				for x := range readable(a, d.IndexFiles(cmd.Context(), a.Finding)) {
+				for x := range readable(a, indexfile.All(cmd.Context(), d.Tree, a.Finding)) {
 					if err := indexFile(a, x); err != nil {
 						return err
 					}

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -72,7 +71,7 @@ messages and deleted topics are marked "removed".
 code -9223372036854775808 + extOffset.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadDerived(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.ReadDerived(a, &r, args[0], func(d *read.Dir) error {
 				stores.WarnOfChosen(a, d, &chosen)
 				stores.RemarkOnArchives(a, d, &chosen, "the units of %s are not listed; stat shows their bounds")
 				if ext {
@@ -90,7 +89,7 @@ code -9223372036854775808 + extOffset.`,
 	return cmd
 }
 
-func printUnits(a *cli.App, cmd *cobra.Command, d *forensics.Dir, places []read.QueueFilter) error {
+func printUnits(a *cli.App, cmd *cobra.Command, d *read.Dir, places []read.QueueFilter) error {
 	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("INDEX", 9), cli.Right("OFFSET", 14),
 		cli.Right("SIZE", 10), cli.Right("TAGSCODE", 20), cli.Left("", 0))
 	empty, removals := true, stores.Catalog(cmd.Context(), a, d)
@@ -138,7 +137,7 @@ func describeUnit(u *read.QueueUnit, removed bool) string {
 	return ""
 }
 
-func printExtensions(a *cli.App, cmd *cobra.Command, d *forensics.Dir, places []read.QueueFilter) error {
+func printExtensions(a *cli.App, cmd *cobra.Command, d *read.Dir, places []read.QueueFilter) error {
 	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("EXTOFFSET", 10), cli.Right("SIZE", 5),
 		cli.Right("TAGSCODE", 12), cli.Left("STORED", 24), cli.Left("BITMAP", 0))
 	for u := range readable(a, inPlaces(cmd.Context(), d.Extensions, places, a.Finding)) {
@@ -154,7 +153,7 @@ func printExtensions(a *cli.App, cmd *cobra.Command, d *forensics.Dir, places []
 	return nil
 }
 
-// queueWalk is a method of [forensics.Dir] that yields the units of some queues.
+// queueWalk is a method of [read.Dir] that yields the units of some queues.
 type queueWalk[U any] func(context.Context, read.QueueFilter, func(finding.Finding)) iter.Seq2[U, error]
 
 // inPlaces runs walk for each place in turn.

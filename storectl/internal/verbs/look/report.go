@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
-	"github.com/rocketstore/rocketstore/report"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/tool/overview"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -25,8 +25,8 @@ lag, index usage and open transactions. The page contains the names of topics, g
 no message bodies. The exit status is the same as for check.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadAll(a, &r, args[0], func(d *forensics.Dir) error {
-				data, err := report.Collect(cmd.Context(), d, filepath.ToSlash(args[0]))
+			return stores.ReadAll(a, &r, args[0], func(d *read.Dir) error {
+				data, err := overview.Collect(cmd.Context(), d, filepath.ToSlash(args[0]))
 				if err != nil {
 					return err
 				}
@@ -48,9 +48,9 @@ no message bodies. The exit status is the same as for check.`,
 }
 
 // writePage writes a page to a file.
-func writePage(a *cli.App, to string, data *report.Data) (err error) {
+func writePage(a *cli.App, to string, data *overview.Data) (err error) {
 	if to == "-" {
-		return report.Write(a.Out, data)
+		return overview.Write(a.Out, data)
 	}
 	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -58,7 +58,7 @@ func writePage(a *cli.App, to string, data *report.Data) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	w := bufio.NewWriter(f)
-	if err := report.Write(w, data); err != nil {
+	if err := overview.Write(w, data); err != nil {
 		return err
 	}
 	return w.Flush()

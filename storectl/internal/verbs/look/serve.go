@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/report"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -35,8 +37,8 @@ Open the address that serve prints. It has a random token, which is new for each
 accounts of the machine cannot read the store.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadAll(a, &r, args[0], func(d *forensics.Dir) error {
-				s, err := report.NewServer(d, filepath.ToSlash(args[0]))
+			return stores.ReadAll(a, &r, args[0], func(d *read.Dir) error {
+				s, err := report.NewServer((*inspect.Dir)(forensics.NewHandle(d)), filepath.ToSlash(args[0]))
 				if err != nil {
 					return err
 				}

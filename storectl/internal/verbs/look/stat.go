@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
@@ -19,13 +18,13 @@ import (
 )
 
 // readStat reads the store.
-func readStat(a *cli.App, cmd *cobra.Command, d *forensics.Dir, c *flags.Choice, o stat.Options) (*stat.Result, error) {
+func readStat(a *cli.App, cmd *cobra.Command, d *read.Dir, c *flags.Choice, o stat.Options) (*stat.Result, error) {
 	bar := a.Progress()
 	o.Filter, o.Progress = c.Chosen.Bounded(), bar.Update
 	if len(c.Chosen.AllKeys) > 1 {
 		o.Visit = func(r *read.LogRecord) { c.Chosen.CountKeysIn(d, r) }
 	}
-	s, err := d.Stat(cmd.Context(), o, func(f finding.Finding) {
+	s, err := stat.Run(cmd.Context(), d, o, func(f finding.Finding) {
 		bar.Clear()
 		a.Finding(f)
 	})
@@ -56,7 +55,7 @@ Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of
 			if err := c.Compile(a); err != nil {
 				return err
 			}
-			return stores.ReadAll(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.ReadAll(a, &r, args[0], func(d *read.Dir) error {
 				s, err := readStat(a, cmd, d, &c, stat.Options{})
 				if err != nil {
 					return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -51,7 +51,7 @@ than 65536 keys, top keeps the largest, and says how many bytes their figures ma
 				return err
 			}
 			o.LogOnly, o.Producers, o.Keys = by != "index", by == "producer", by == "key"
-			return stores.ReadAll(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.ReadAll(a, &r, args[0], func(d *read.Dir) error {
 				s, err := readStat(a, cmd, d, &c, o)
 				if err != nil {
 					return err

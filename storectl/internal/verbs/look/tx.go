@@ -2,12 +2,11 @@ package look
 
 import (
 	"fmt"
-	"iter"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -60,7 +59,7 @@ A 3.1 store that lost its "transaction" folder is recognized by config/rocketsto
 or its records.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadDerived(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.ReadDerived(a, &r, args[0], func(d *read.Dir) error {
 				began := time.Now()
 				list := func() error { return printTransactions(a, cmd, d, open) }
 				if redo {
@@ -80,53 +79,37 @@ or its records.`,
 	return cmd
 }
 
-func printTransactions(a *cli.App, cmd *cobra.Command, d *forensics.Dir, onlyOpen bool) error {
+func printTransactions(a *cli.App, cmd *cobra.Command, d *read.Dir, onlyOpen bool) error {
 	now := time.Now()
 	both := d.HasStateTable() && d.HasHalfTopic()
 	t := a.Table(cli.Right("INDEX", 8), cli.Right("OFFSET", 14), cli.Right("SIZE", 7), cli.Left("STORED", 24),
 		cli.Left("STATE", 11), cli.Left("GROUP", 20),
 		cli.Left("TOPIC", 20), cli.Left("MSGID", 32), cli.Left("AGE", 0))
-	row := func(tx transactions.Transaction, half bool) error {
+	for tx := range readable(a, transactions.All(cmd.Context(), d, a.Finding)) {
 		if onlyOpen && !tx.Open() {
-			return nil
+			continue
 		}
 		age := now.Sub(time.UnixMilli(tx.StoreTimestamp)).Truncate(time.Second)
 		row := TxRow{
-			tx.Number, tx.CommitOffset, tx.Size, tx.Seconds(), tx.GroupHash, int32(tx.State), tx.Group, tx.Topic, tx.MsgID, int64(age / time.Second), tx.Filler, half,
+			tx.Number, tx.CommitOffset, tx.Size, tx.Seconds(), tx.GroupHash, int32(tx.State), tx.Group, tx.Topic, tx.MsgID, int64(age / time.Second), tx.Filler, tx.Half,
 		}
 		state := tx.State.String()
 		switch {
 		case tx.Filler:
 			state = "filler"
-		case half && both:
+		case tx.Half && both:
 			state = "half"
 		}
-		return t.Row(row, tx.Number, tx.CommitOffset, tx.Size, cli.Clock(tx.StoreTimestamp), state, tx.Group, tx.Topic, tx.MsgID, age)
-	}
-	if d.HasStateTable() {
-		if err := eachTransaction(a, d.Transactions(cmd.Context(), a.Finding), false, row); err != nil {
-			return err
-		}
-	}
-	if !d.HasHalfTopic() {
-		return nil
-	}
-	return eachTransaction(a, d.HalfTransactions(cmd.Context(), a.Finding), true, row)
-}
-
-// eachTransaction prints a list of transactions.
-func eachTransaction(a *cli.App, list iter.Seq2[transactions.Transaction, error], half bool, row func(transactions.Transaction, bool) error) error {
-	for tx := range readable(a, list) {
-		if err := row(tx, half); err != nil {
+		if err := t.Row(row, tx.Number, tx.CommitOffset, tx.Size, cli.Clock(tx.StoreTimestamp), state, tx.Group, tx.Topic, tx.MsgID, age); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func printRedoUnits(a *cli.App, cmd *cobra.Command, d *forensics.Dir) error {
+func printRedoUnits(a *cli.App, cmd *cobra.Command, d *read.Dir) error {
 	t := a.Table(cli.Right("INDEX", 9), cli.Right("OFFSET", 14), cli.Right("SIZE", 7), cli.Right("TAGSCODE", 14), cli.Left("", 0))
-	for u := range readable(a, d.RedoUnits(cmd.Context(), a.Finding)) {
+	for u := range readable(a, transactions.RedoUnits(cmd.Context(), d, a.Finding)) {
 		what := "prepared"
 		if at, ends := u.Resolves(); ends {
 			what = fmt.Sprintf("ends %d", at)

@@ -6,7 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
@@ -35,10 +36,10 @@ func valuesVerb(a *cli.App) *cobra.Command {
 begin with it. OFFSET is the physical offset of the record that last wrote the value.`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
 				input.ReportIncomplete(a, d, 0)
 				defer stores.PrintReadTime(a, d, time.Now())
-				c, err := d.Catalog(cmd.Context(), a.Finding)
+				c, err := removal.ReadCatalog(cmd.Context(), d, a.Finding)
 				if err != nil {
 					return err
 				}

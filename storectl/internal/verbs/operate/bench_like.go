@@ -11,10 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/internal/bench"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -117,8 +116,8 @@ func readWorkload(ctx context.Context, a *cli.App, f *trafficFlags) (p *workload
 		p, err = workload.Load(f.options.Workload)
 		return p, nil, err
 	}
-	err = stores.WithDir(a, &f.reading, f.like, func(d *forensics.Dir) (err error) {
-		if missing, ok := input.MissingLog(ctx, d); ok {
+	err = stores.WithDir(a, &f.reading, f.like, func(d *read.Dir) (err error) {
+		if missing, ok := d.MissingLogOrFragment(ctx); ok {
 			return fmt.Errorf("--like %s: %s", f.like, missing.Text)
 		}
 		if p, notes, err = workload.Sample(ctx, d); err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/shell"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -208,11 +209,11 @@ func (d *demo) commit(ctx context.Context, s *rocketstore.Store) error {
 // showIdentity prints the output of the identify verb.
 func (d *demo) showIdentity(ctx context.Context) error {
 	d.title("The directory, as storectl identify shows it")
-	dir, err := forensics.Open(os.DirFS(d.dir))
+	dir, err := read.Open(os.DirFS(d.dir))
 	if err != nil {
 		return err
 	}
-	id, err := dir.Identify(ctx)
+	id, err := identify.Run(ctx, dir)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/backup"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -91,7 +91,7 @@ func runBackup(ctx context.Context, a *cli.App, f *backupFlags, dir, url string)
 	if s.Incomplete {
 		a.Raise(cli.StatusFindings)
 	} else if !f.follow {
-		err = stores.Read(a, &stores.Reading{LogDirs: f.LogDirs}, dir, func(d *forensics.Dir) error {
+		err = stores.Read(a, &stores.Reading{LogDirs: f.LogDirs}, dir, func(d *read.Dir) error {
 			input.ReportIncomplete(a, d, s.Uploaded) // the backup may have the segments of an earlier gap
 			return nil
 		})

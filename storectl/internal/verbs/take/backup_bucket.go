@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/backup"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -168,7 +168,7 @@ It is 2 if one could not be checked, as without the right to read it, its key, o
 	return onBackup(cmd, &backup.Options{}, func(b *backup.Backup) error {
 		switch {
 		case cmd.Flags().Changed("store"):
-			return stores.Read(a, &r, *store, func(d *forensics.Dir) error { return verifyBackup(a, b, backup.VerifyOptions{Store: d.FS()}) })
+			return stores.Read(a, &r, *store, func(d *read.Dir) error { return verifyBackup(a, b, backup.VerifyOptions{Store: d.FS}) })
 		case len(r.LogDirs) > 0:
 			return errors.New("--commitlog goes with --store")
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/carve"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
@@ -108,7 +107,7 @@ func (c *carving) file(cmd *cobra.Command, name string) error {
 	stats := &carve.Stats{}
 	o := c.o
 	o.Stats, o.Progress = stats, func(done int64) { bar.Update(done, size) }
-	for r, err := range forensics.Carve(cmd.Context(), name, f, size, o) {
+	for r, err := range carve.Records(cmd.Context(), name, f, size, o) {
 		bar.Clear()
 		if err != nil {
 			return err

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -45,7 +45,7 @@ func convertVerb(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
 				report, err := convert.Store(cmd.Context(), d, to, &o)
 				if err == nil {
 					err = volume.GiveCopy(args[0], to)

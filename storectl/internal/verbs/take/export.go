@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -79,7 +78,7 @@ func exportVerb(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			write := s.Resuming(a, format, func(d *forensics.Dir) error {
+			write := s.Resuming(a, format, func(d *read.Dir) error {
 				began := time.Now()
 				x := exporting{app: a, dir: d, chosen: &s, body: body, format: format, withRemoved: removed}
 				defer stores.PrintReadTime(a, d, began)
@@ -123,7 +122,7 @@ func checkStateFlags(cmd *cobra.Command, selecting []string, body, format string
 // exporting is one run of export.
 type exporting struct {
 	app          *cli.App
-	dir          *forensics.Dir
+	dir          *read.Dir
 	chosen       *records.Selection
 	body, format string
 	withRemoved  bool

@@ -14,7 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -245,7 +245,7 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, req re
 	} else if !c.IsZero() && (c.Since != s.Filter.Since || c.Until != s.Filter.Until) {
 		a.Remark("resuming with the --since and --until of the first call")
 	}
-	return stores.Read(a, &r.reading, dir, func(d *forensics.Dir) error {
+	return stores.Read(a, &r.reading, dir, func(d *read.Dir) error {
 		input.ReportIncomplete(a, d, s.Range.From)
 		if len(r.groups) == 0 {
 			stores.ReportOmitted(ctx, a, d, &s.Queues, s.Range.From, s.Filter.Since)

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
-	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/resume"
@@ -40,7 +40,7 @@ before it writes, but RocketMQ and other programs then change both stores.`,
 			if !slices.Contains(ways, share) {
 				return fmt.Errorf("--share %s: must be auto, clone, link or copy", share)
 			}
-			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
 				to, err := r.Target(args[0], to)
 				if err != nil {
 					return err
@@ -52,7 +52,7 @@ before it writes, but RocketMQ and other programs then change both stores.`,
 				if err != nil {
 					return err
 				}
-				target := snapshot.Dir{From: snapshot.Home{Dir: args[0], Logs: logs}, Sharing: share, Originals: d.FS()}
+				target := snapshot.Dir{From: snapshot.Home{Dir: args[0], Logs: logs}, Sharing: share, Originals: d.FS}
 				s, err := resume.Snapshot(cmd.Context(), d, target, to, a.Finding, func(reused int) {
 					a.Remark(fmt.Sprintf("resumed an interrupted snapshot; files already copied: %d", reused))
 				})

@@ -1,0 +1,255 @@
+package browser
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/page"
+	"github.com/rocketstore/rocketstore/internal/tool/selection"
+)
+
+// Limits of what one page of a list reads and shows.
+const (
+	pageRows  = 100
+	pageBytes = 64 << 20 // of the log, for one topic
+	pageFiles = 1000
+)
+
+// recordRow is one row of the list of records.
+type recordRow struct {
+	PhysicalOffset int64
+	Size           int32
+	Topic          string
+	QueueID        int32
+	QueueOffset    int64
+	StoreTimestamp int64
+	Damaged        string
+	Batch          read.Batch
+	Removed        bool
+}
+
+// recordList is the content of the list.
+type recordList struct {
+	From     int64
+	Topic    string
+	Rows     []recordRow
+	Next     int64
+	NextLink string
+}
+
+// records lists records in log order.
+func (s *Server) records(r *http.Request) (*View, error) {
+	from, err := number(r, "from", 64)
+	if err != nil {
+		return nil, err
+	}
+	list := recordList{From: from, Topic: r.URL.Query().Get("topic")}
+	var spec selection.Spec
+	if list.Topic != "" {
+		spec.Topics = []string{names.Parse(list.Topic)}
+	}
+	chosen, err := spec.Compile(s.bodies)
+	if err != nil {
+		return nil, err
+	}
+	begun := int64(-1)
+	removals := s.removals(r.Context())
+	batches := s.dir.BatchFinder()
+	defer batches.Close()
+	for rec, err := range s.dir.Log(r.Context(), read.LogRange{From: from}, ignore) {
+		if err != nil {
+			return nil, err
+		}
+		if begun < 0 {
+			begun = rec.PhysicalOffset
+		}
+		if len(list.Rows) == pageRows || rec.PhysicalOffset-begun > pageBytes {
+			list.Next = rec.PhysicalOffset
+			list.NextLink = "./records?" + url.Values{"from": {strconv.FormatInt(list.Next, 10)}, "topic": {list.Topic}}.Encode()
+			break
+		}
+		if find.Match(s.dir, &chosen.Filter, &rec) {
+			batch, err := batches.Of(&rec)
+			if err != nil {
+				return nil, err
+			}
+			_, removed := removals.RemovalOf(&rec.Record)
+			list.Rows = append(list.Rows, recordRow{
+				rec.PhysicalOffset, rec.Size, names.EscapeControls(string(rec.Topic)), rec.QueueID, rec.QueueOffset, rec.StoreTimestamp, rec.Damaged, batch, removed,
+			})
+		}
+	}
+	spec.From, spec.To = from, list.Next
+	return &View{Title: "Records", template: "records", content: list, commands: []Command{s.Command("cat", spec.Args())}}, nil
+}
+
+// removals returns what can be read of the catalog. The summary page reports the rest.
+func (s *Server) removals(ctx context.Context) *removal.Catalog {
+	c, _ := removal.ReadCatalog(ctx, s.dir, ignore)
+	return c
+}
+
+// queueRow is one row of the list of queues.
+type queueRow struct {
+	read.QueueFiles
+	First int64
+}
+
+// queueList is the content of the list of queues.
+type queueList struct {
+	Rows   []queueRow
+	More   int
+	Unread string // the queues that could not be listed, "" for none
+}
+
+// queues lists the queues.
+func (s *Server) queues(*http.Request) (*View, error) {
+	all, err := s.dir.QueueFiles(read.QueueFilter{})
+	if err != nil && len(all) == 0 {
+		return nil, err
+	}
+	list := queueList{More: max(0, len(all)-pageFiles)}
+	if err != nil {
+		list.Unread = err.Error()
+	}
+	for _, q := range all[:min(len(all), pageFiles)] {
+		row := queueRow{QueueFiles: q}
+		if len(q.Segments) > 0 {
+			row.First = q.Segments[0].Start / 20
+		}
+		list.Rows = append(list.Rows, row)
+	}
+	command := s.Command("queues").noting("It lists the units of each queue.")
+	return &View{Title: "Queues", template: "queues", content: list, commands: []Command{command}}, nil
+}
+
+// unitList is the content of a queue's page.
+type unitList struct {
+	Topic string
+	Queue int32
+	Rows  []read.QueueUnit
+	Floor int64 // the messages below it are removed
+	Next  int64
+}
+
+// queue lists the units of a queue.
+func (s *Server) queue(r *http.Request) (*View, error) {
+	id, err := number(r, "id", 32)
+	if err != nil {
+		return nil, err
+	}
+	from, err := number(r, "from", 64)
+	if err != nil {
+		return nil, err
+	}
+	list := unitList{Topic: r.URL.Query().Get("topic"), Queue: int32(id)}
+	list.Floor = s.removals(r.Context()).Floors(list.Topic)[list.Queue]
+	for at := from; len(list.Rows) < pageRows; at++ {
+		u, ok, err := s.dir.UnitAt(list.Topic, list.Queue, at)
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			break
+		}
+		list.Rows = append(list.Rows, u)
+		list.Next = at + 1
+	}
+	if len(list.Rows) < pageRows {
+		list.Next = 0
+	}
+	return &View{
+		Title: fmt.Sprintf("Queue %s/%d", names.EscapeControls(names.Show(list.Topic)), id), template: "queue", content: list,
+		commands: []Command{s.Command("queues", "--topic", list.Topic, "--queue", id)},
+	}, nil
+}
+
+// hexRow is a line of bytes.
+type hexRow struct {
+	Offset      int64
+	Hex, Text   string
+	Name, Value string
+	Here        bool
+}
+
+// hexView is the content of the page of bytes.
+type hexView struct {
+	File          string
+	Offset        int64
+	What          string
+	Notes         []string
+	Rows          []hexRow
+	Before, After string
+	Files         []string
+}
+
+// hex explains the bytes around an offset.
+func (s *Server) hex(r *http.Request) (*View, error) {
+	off, err := number(r, "offset", 64)
+	if err != nil {
+		return nil, err
+	}
+	v := hexView{File: r.URL.Query().Get("file"), Offset: off}
+	if v.File == "" {
+		v.Files, err = s.dir.Files(r.Context(), pageFiles)
+		command := s.Command("stat").noting("It sums up these files.")
+		return &View{Title: "Bytes", template: "hex", content: v, commands: []Command{command}}, err
+	}
+	x, err := explain.Byte(s.dir, v.File, off)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", v.File, err)
+	}
+	v.What = names.EscapeControls(fmt.Sprintf("%s: bytes %d to %d", x.What, x.Start, x.Start+x.Size-1))
+	for _, n := range x.Notes {
+		v.Notes = append(v.Notes, names.EscapeControls(n))
+	}
+	for i, f := range x.Fields {
+		v.lines(x, f.Offset, f.Bytes, f.Name, f.Value)
+		if i == x.Field && len(x.Around) > 0 {
+			v.lines(x, x.AroundOffset, x.Around, "…", "")
+		}
+	}
+	if x.Start > 0 {
+		v.Before = page.HexLink(x.File, x.Start-1)
+	}
+	v.After = page.HexLink(x.File, x.Start+max(x.Size, 1))
+	command := s.Command("explain", operands{x.File, strconv.FormatInt(off, 10)})
+	return &View{Title: "Bytes of " + names.EscapeControls(x.File), template: "hex", content: v, commands: []Command{command}}, nil
+}
+
+// lines adds the bytes of a field, 16 to a line.
+func (v *hexView) lines(x *explain.Explanation, offset int64, b []byte, name, value string) {
+	for at := 0; at < max(len(b), 1); at += 16 {
+		line := b[at:min(at+16, len(b))]
+		here := offset + int64(at)
+		text := strings.Map(func(r rune) rune {
+			if r < ' ' || r > '~' {
+				return '.'
+			}
+			return r
+		}, latin1(line))
+		row := hexRow{Offset: here, Hex: fmt.Sprintf("% x", line), Text: text, Here: here <= x.Offset && x.Offset < here+int64(len(line))}
+		if at == 0 {
+			row.Name, row.Value = names.EscapeControls(name), names.EscapeControls(value)
+		}
+		v.Rows = append(v.Rows, row)
+	}
+}
+
+// latin1 returns the bytes as characters, one for each byte.
+func latin1(b []byte) string {
+	r := make([]rune, len(b))
+	for i, c := range b {
+		r[i] = rune(c)
+	}
+	return string(r)
+}
