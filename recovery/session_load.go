@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
@@ -27,7 +28,7 @@ func (p *Parts) loadMarker() (*ownfile.Marker, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := CheckWritable(id); err != nil {
+	if err := cmp.Or(derive.CheckVersion(marker), CheckWritable(id)); err != nil {
 		return nil, err
 	}
 	if err := p.matchDialect(id, marker); err != nil {
@@ -45,15 +46,16 @@ func (p *Parts) loadMarker() (*ownfile.Marker, error) {
 // checkNeedsNoStore refuses a directory whose meaning depends on more than the parts.
 func (p *Parts) checkNeedsNoStore(marker *ownfile.Marker) error {
 	member, err := safefile.Exists(p.FS, layout.MemberIdentity)
+	compacted, unlisted := compactlog.Topics(p.FS)
 	switch {
 	case member:
 		return fmt.Errorf("%s: the store is a member of a group; open it with package replicated", layout.MemberIdentity)
 	case marker.Log != nil:
 		return fmt.Errorf("%s: the log lies in other directories; use rocketstore.Open", layout.Marker)
-	case marker.FormatVersion > 0 || p.Queues.Lookup(names.CatalogTopic, 0) != nil:
-		return fmt.Errorf("%s: the store has removals, values, compacted topics or a newer format; use rocketstore.Open", layout.Marker)
+	case marker.HasCatalog || p.Queues.Lookup(names.CatalogTopic, 0) != nil || len(compacted) > 0:
+		return fmt.Errorf("%s: the store has removals, values or compacted topics; use rocketstore.Open", layout.Marker)
 	}
-	return err
+	return cmp.Or(err, unlisted)
 }
 
 // matchDialect compares the dialect and the kind of transactions with the directory's, and puts them into the marker.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
@@ -114,8 +115,15 @@ func TestStartRefusesPartsThatDoNotFit(t *testing.T) {
 		"need FS, Log":          func(p *recovery.Parts, _ *ownfile.Marker) { p.Derive = nil },
 		"Dialect 3.1 requested": func(p *recovery.Parts, _ *ownfile.Marker) { p.Derive.Dialect = dialect.V31() },
 		"set Parts.Tx":          func(_ *recovery.Parts, m *ownfile.Marker) { m.TransactionEngine = "stateTable" },
-		"compacted topics":      func(_ *recovery.Parts, m *ownfile.Marker) { m.FormatVersion = 7 },
-		"other directories":     func(_ *recovery.Parts, m *ownfile.Marker) { m.Log = &ownfile.LogPlaces{} },
+		"removals, values":      func(_ *recovery.Parts, m *ownfile.Marker) { m.HasCatalog = true },
+		"format version 99":     func(_ *recovery.Parts, m *ownfile.Marker) { m.FormatVersion = 99 },
+		"compacted topics": func(p *recovery.Parts, _ *ownfile.Marker) {
+			topic, table := config.NewTopic("K"), new(config.Topics)
+			topic.Attributes.Set(compactlog.PolicyAttribute, compactlog.PolicyCompaction)
+			table.Table.Set(topic.Name, topic)
+			require.NoError(t, config.Save(p.FS, table))
+		},
+		"other directories": func(_ *recovery.Parts, m *ownfile.Marker) { m.Log = &ownfile.LogPlaces{} },
 		"SegmentSize 65536, but the store has 32768": func(p *recovery.Parts, _ *ownfile.Marker) {
 			require.NoError(t, p.Log.Close())
 			var err error

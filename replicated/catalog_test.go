@@ -159,7 +159,7 @@ func TestAnOlderMemberAndAFollowerRefuseRemovalsAndValues(t *testing.T) {
 	}
 	g.requireAcked(g.members[0].Store())
 	require.NoError(t, g.members[0].Close(t.Context()))
-	require.NotContains(t, string(fileContent(t, filepath.Join(g.opts[0].Dir, layout.Marker))), "formatVersion")
+	require.Contains(t, string(fileContent(t, filepath.Join(g.opts[0].Dir, layout.Marker))), `"hasCatalog": false`)
 }
 
 func TestMembersThatMissedExpiredRecordsGetTheCatalog(t *testing.T) {

@@ -255,7 +255,7 @@ func TestWritingVerbsKeepRemovalsAndValues(t *testing.T) {
 		converted, rebuilt := &removedStore{t: t, dir: newPath(t)}, newPath(t)
 		succeed(t, "convert", r.dir, "--to", converted.dir)
 		require.NotContains(t, mustWork(t, "diff", r.dir, converted.dir), catalog.BaseFile)
-		require.Equal(t, catalog.FormatVersion, markerOf(t, converted.dir).FormatVersion)
+		require.True(t, markerOf(t, converted.dir).HasCatalog)
 		require.Equal(t, want, converted.served())
 
 		r.remove(catalog.CacheFile)

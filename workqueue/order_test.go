@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
-	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -335,51 +334,25 @@ func TestReadingPausesAtTheLimitOfWaitingMessages(t *testing.T) {
 	})
 }
 
-// formatVersion restarts the store, so that its marker is up to date.
-func (r *rig) formatVersion() int {
-	r.restart()
-	marker, err := ownfile.LoadMarker(r.disk)
-	r.ok(err)
-	return marker.FormatVersion
-}
-
-func TestTheCountedAttemptOfAnUnorderedJobRaisesNoFormatVersion(t *testing.T) {
-	bubble(t, func(r *rig) {
-		r.options.Retention = rocketstore.Retention{MaxAge: time.Hour, Hours: rocketstore.EveryHour(), KeepUnconsumed: true, Every: 24 * time.Hour}
-		r.start("a")
-		r.expect("a", 1)
-		r.kill()
-		r.expect("a", 1)
-		r.ok(r.store.Abandon())
-		r.openStore()
-		for range 6 {
-			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})
-		}
-		time.Sleep(time.Second)
-		r.jump(24 * time.Hour)
-		_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{})
-		r.ok(err)
-		require.Zero(r, r.formatVersion())
-	})
-}
-
-func TestOnlyACheckPointOfAJobWithAKeyRaisesTheFormatVersion(t *testing.T) {
+func TestAFailedJobKeepsItsKeyThroughRetentionAndAnExport(t *testing.T) {
 	inBothKinds(t, func(r *rig) {
 		r.start()
 		r.putKeyed("a1", "a2", "a3")
 		r.ok(r.expect("a1", 1).Reject(r.ctx))
 		r.redrive()
 		require.Equal(r, []string{"a2", "a3", "a1"}, r.drain())
-		require.Zero(r, r.formatVersion())
-		r.putKeyed("a4")
+		r.putKeyed("a4", "a5")
 		r.ok(r.expect("a4", 1).Retry(r.ctx, time.Hour))
-		require.Equal(r, r.rules.OrderByKey, r.formatVersion() == 8)
+		require.Empty(r, r.drain())
+		r.restart()
 		for range 3 {
 			r.expireAll()
-			require.Equal(r, 8, r.formatVersion())
+			r.restart()
 		}
 		interruptions["an export"](r)
-		require.Equal(r, 8, r.formatVersion())
+		require.Empty(r, r.drain())
+		r.jump(2 * time.Hour)
+		require.Equal(r, []string{"a4", "a5"}, r.drain())
 	})
 }
 
@@ -417,16 +390,6 @@ func TestRetentionKeepsTheMessagesBehindACopyThatNoWorkerHasLookedAt(t *testing.
 		r.ok(err)
 		require.Positive(r, done.LogStart)
 		require.Equal(r, []string{"a1", "a2"}, r.drain())
-	})
-}
-
-func TestAJobWithAKeyRaisesTheFormatVersionBesideOneWithout(t *testing.T) {
-	bubble(t, func(r *rig) {
-		r.rules.OrderByKey = true
-		r.start("no key")
-		r.putKeyed("a")
-		require.Len(r, r.receive(2), 2)
-		require.Equal(r, 8, r.formatVersion())
 	})
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
@@ -333,21 +332,6 @@ func TestAHandlerMayCancelItsOwnJob(t *testing.T) {
 		x.stop()
 		r.finished()
 	})
-}
-
-func TestOnlyRecordsThatEarlierReleasesMisreadRaiseTheVersionAtOnce(t *testing.T) {
-	for body, want := range map[string]int{"held": 0, "delayed": 0, "comes now": 0, "unread": 8, "dead": 8} {
-		bubble(t, func(r *rig) {
-			r.rules.Invisible = time.Hour
-			ids := r.leaveEachState()
-			r.leaveLast(ids)
-			r.ok(r.queue.Cancel(r.ctx, ids[body]))
-			marker, err := ownfile.LoadMarker(r.disk)
-			r.ok(err)
-			require.Equal(r, want, marker.FormatVersion, body)
-			require.Equal(r, want, r.formatVersion(), body)
-		})
-	}
 }
 
 func TestACopyWithoutAnOriginalKeepsAnIDOfItsOwn(t *testing.T) {

@@ -181,7 +181,7 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,
 	}
-	m.FormatVersion = s.formatVersion()
+	m.HasCatalog = s.hasCatalog()
 	if s.tx != nil {
 		m.StateSegmentSize, m.RedoSegmentSize = s.shape.stateSegment, s.shape.redoSegment
 	}

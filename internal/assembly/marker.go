@@ -8,25 +8,14 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
-	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/state/catalog"
-	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// formatVersion returns the version that a reader of the store must know.
-func (s *Store) formatVersion() int {
-	if _, end := bounds(s.queues.Lookup(pops.VersionQueue.Topic, pops.VersionQueue.ID)); end > 0 {
-		return pops.FormatVersion
-	}
-	if s.encoder.Compacted.Any() {
-		return compactor.FormatVersion
-	}
-	if _, end := bounds(s.queues.Lookup(names.CatalogTopic, 0)); end > 0 { // a refused change leaves an empty queue
-		return catalog.FormatVersion
-	}
-	return 0
+// hasCatalog reports whether the log has had a record of the catalog. A refused change leaves an empty queue.
+func (s *Store) hasCatalog() bool {
+	_, end := bounds(s.queues.Lookup(names.CatalogTopic, 0))
+	return end > 0
 }
 
 // writeMarker saves the marker. On a full disk it overwrites the file in place. If that fails too, the old marker stays, because the
@@ -60,19 +49,6 @@ func (s *Store) rewriteMarker() error {
 	c.markerMu.Lock()
 	defer c.markerMu.Unlock()
 	return s.writeMarker(c.latest)
-}
-
-// saveVersion raises the format version in the marker without waiting for the next checkpoint.
-func (s *Store) saveVersion() error {
-	c := s.checkpoints
-	c.markerMu.Lock()
-	defer c.markerMu.Unlock()
-	m := *c.latest
-	m.FormatVersion = s.formatVersion()
-	if m.FormatVersion <= c.latest.FormatVersion {
-		return nil
-	}
-	return s.writeMarker(&m)
 }
 
 // keepOldMarker goes on without saving m.

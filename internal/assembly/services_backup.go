@@ -58,7 +58,7 @@ func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, ownfile.Marker
 	marker := *s.checkpoints.latest
 	s.checkpoints.markerMu.Unlock()
 	s.cuts.RLock()
-	marker.FormatVersion = s.formatVersion()
+	marker.HasCatalog = s.hasCatalog()
 	s.cuts.RUnlock()
 	if !s.closed.Load() && s.progress.Unsaved() {
 		_ = s.saveProgress() // older offsets will do, and a failing disk needs its backup most

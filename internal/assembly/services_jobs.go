@@ -72,8 +72,6 @@ func (s jobsStore) Durably(ctx context.Context, write func() error) error {
 	return s.store.durably(ctx, write)
 }
 
-func (s jobsStore) SaveVersion() error { return s.store.saveVersion() }
-
 func (s jobsStore) AwaitRoom(ctx context.Context, short *change.RoomError) error {
 	return s.store.retention.Size.AwaitRoomFor(ctx, short)
 }

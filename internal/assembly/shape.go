@@ -3,7 +3,6 @@ package assembly
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"math/bits"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -16,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -56,9 +54,8 @@ func (s *opener) chooseShape() error {
 	if err != nil {
 		return err
 	}
-	if marker.FormatVersion > pops.FormatVersion {
-		return fmt.Errorf("%s: the store has format version %d, but this release knows only those up to %d; use a newer release",
-			layout.Marker, marker.FormatVersion, pops.FormatVersion)
+	if err := derive.CheckVersion(marker); err != nil {
+		return err
 	}
 	if err := s.chooseDialect(id, marker); err != nil {
 		return err

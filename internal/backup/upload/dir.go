@@ -99,7 +99,7 @@ func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ ownfile.Marker, err
 	if err != nil {
 		return nil, ownfile.Marker{}, err
 	}
-	d.shown.FormatVersion, d.shown.Clean = marker.FormatVersion, marker.Clean
+	d.shown.FormatVersion, d.shown.HasCatalog, d.shown.Clean = marker.FormatVersion, marker.HasCatalog, marker.Clean
 	return d.view, d.shown, nil
 }
 

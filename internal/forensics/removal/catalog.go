@@ -44,7 +44,7 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 	c := &Catalog{Table: catalog.NewTable(), dir: d, source: d.Source(), floors: map[string]map[int32]int64{}}
 	defer c.source.Close()
 	marker := d.Marker()
-	used := marker.FormatVersion >= catalog.FormatVersion ||
+	used := marker.HasCatalog ||
 		slices.ContainsFunc([]string{path.Join(derive.QueueDir, names.CatalogTopic), catalog.BaseFile, catalog.CacheFile}, d.Stored().Exists)
 	if !used && !mayHideCatalog(d, marker) {
 		return c, nil

@@ -13,6 +13,9 @@ import (
 	"strings"
 )
 
+// FormatVersion is the version that every marker states. This release reads it and all lower ones; see docs/reference/formats.md.
+const FormatVersion = 8
+
 // File is a row of the table. The zero value describes an unknown file.
 type File struct {
 	Name   string // a path, or a pattern of path.Match

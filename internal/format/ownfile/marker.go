@@ -16,7 +16,7 @@ import (
 // Marker records a store's dialect and file sizes, which RocketMQ's own files do not state. It is written when a store is
 // opened for writing.
 type Marker struct {
-	FormatVersion     int        `json:"formatVersion,omitempty"` // see docs/reference/formats.md; 0 before version 6
+	FormatVersion     int        `json:"formatVersion,omitempty"` // saving raises it to the newest; 0 in markers before version 6
 	Dialect           string     `json:"dialect"`
 	TransactionEngine string     `json:"transactionEngine,omitempty"`
 	SegmentSize       int64      `json:"segmentSize,omitempty"`      // bytes
@@ -32,6 +32,9 @@ type Marker struct {
 
 	// Since55 means that RocketMQ 5.5 or later has written the store, or the source of its conversion.
 	Since55 bool `json:"since55,omitempty"`
+
+	// HasCatalog means that the log may have trims, deleted topics or values. Without it, a reader need not search for them.
+	HasCatalog bool `json:"hasCatalog"`
 
 	// KeepUnconsumed is that rule of retention, as the store's program has last set it. Tools obey it.
 	KeepUnconsumed bool `json:"keepUnconsumed,omitempty"`
@@ -80,7 +83,7 @@ type IndexMark struct {
 // LoadMarker reads the marker. If the file is missing or unreadable, the error matches fs.ErrNotExist, and the caller
 // infers the settings from the store's other files.
 func LoadMarker(fsys mappedfile.FS) (*Marker, error) {
-	var file config.Extra[Marker] // accepts what an editor leaves, such as a byte order mark or a comment
+	var file config.Extra[storedMarker] // accepts what an editor leaves, such as a byte order mark or a comment
 	damaged, err := read(fsys, layout.Marker, layout.Limit(layout.Marker), func(b []byte) error { return config.Decode(b, &file) })
 	if err != nil {
 		return nil, err
@@ -91,7 +94,28 @@ func LoadMarker(fsys mappedfile.FS) (*Marker, error) {
 	if !file.Content.validSizes() {
 		return nil, fmt.Errorf("%s: %w: invalid file sizes", layout.Marker, fs.ErrNotExist)
 	}
-	return &file.Content, nil
+	m := &file.Content.Marker
+	m.HasCatalog = m.FormatVersion >= firstWithCatalog
+	if stated := file.Content.StatedCatalog; stated != nil {
+		m.HasCatalog = *stated
+	}
+	return m, nil
+}
+
+// storedMarker shows whether a file has the member hasCatalog. Releases up to v0.5.0 show a catalog only by the version.
+type storedMarker struct {
+	Marker
+	StatedCatalog *bool `json:"hasCatalog"`
+}
+
+// firstWithCatalog is the format version that has brought the catalog.
+const firstWithCatalog = 6
+
+// encode returns the content of the file. It never lowers the version of a newer release.
+func (m *Marker) encode() ([]byte, error) {
+	stated := *m
+	stated.FormatVersion = max(m.FormatVersion, layout.FormatVersion)
+	return json.MarshalIndent(&stated, "", "\t")
 }
 
 // File returns "config/rocketstore.json".
@@ -110,7 +134,7 @@ func (m *Marker) validSizes() bool {
 
 // SaveMarker writes the marker atomically and durably.
 func SaveMarker(fsys mappedfile.FS, m *Marker) error {
-	b, err := json.MarshalIndent(m, "", "\t")
+	b, err := m.encode()
 	if err != nil {
 		return err
 	}
@@ -120,7 +144,7 @@ func SaveMarker(fsys mappedfile.FS, m *Marker) error {
 // OverwriteMarker writes the marker in place, for a disk without room for a second file. If the file is missing, the
 // error matches fs.ErrNotExist. A power cut may leave it unreadable, which counts as missing.
 func OverwriteMarker(fsys mappedfile.FS, m *Marker) error {
-	b, err := json.MarshalIndent(m, "", "\t")
+	b, err := m.encode()
 	if err != nil {
 		return err
 	}

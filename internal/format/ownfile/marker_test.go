@@ -25,6 +25,7 @@ func TestMarkerComesBack(t *testing.T) {
 	require.NoError(t, ownfile.SaveMarker(fsys, want))
 	got, err := ownfile.LoadMarker(fsys)
 	require.NoError(t, err)
+	want.FormatVersion = layout.FormatVersion
 	require.Equal(t, want, got)
 	require.True(t, json.Valid([]byte(golden.ReadFile(t, fsys, layout.Marker))))
 
@@ -41,4 +42,19 @@ func TestAnEditedMarkerIsRead(t *testing.T) {
 	marker, err := ownfile.LoadMarker(fsys)
 	require.NoError(t, err)
 	require.Equal(t, &ownfile.Marker{Dialect: "5.3", SegmentSize: 4096, Clean: &ownfile.CleanStop{LogEnd: 7, Fingerprint: 9}}, marker)
+}
+
+func TestAMarkerOfAnEarlierReleaseShowsACatalogByItsVersion(t *testing.T) {
+	for text, want := range map[string]bool{
+		`{}`: false, `{"formatVersion": 6}`: true, `{"formatVersion": 8}`: true, `{"formatVersion": 8, "hasCatalog": false}`: false,
+	} {
+		fsys := memfs.New()
+		require.NoError(t, fsys.WriteFile(layout.Marker, []byte(text)))
+		for range 2 { // saving raises the version, and keeps the answer
+			m, err := ownfile.LoadMarker(fsys)
+			require.NoError(t, err)
+			require.Equal(t, want, m.HasCatalog, text)
+			require.NoError(t, ownfile.SaveMarker(fsys, m))
+		}
+	}
 }

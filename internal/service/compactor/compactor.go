@@ -21,9 +21,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// FormatVersion is the format version of a store that has a compacted topic.
-const FormatVersion = 7
-
 // Removals says what trims and deletions have removed.
 type Removals interface {
 	ArchiveFloor(q *consumequeue.Queue) (floor, physical int64)

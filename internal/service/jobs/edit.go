@@ -30,7 +30,6 @@ type edit struct {
 
 	bytes                  int         // of the copies and the texts of errors
 	records, retries, dead bool        // what it adds; see Listing
-	needsVersion           bool        // it has a record that needs pops.FormatVersion
 	use                    reserve.Use // of the reserve, if it is more than reserve.Completing
 	limit                  reserve.Use // the most that it may use
 
@@ -158,9 +157,6 @@ func (e *edit) seal() error {
 		if err := e.addMarks(marks); err != nil {
 			return err
 		}
-	}
-	if e.needsVersion {
-		return e.addVersion()
 	}
 	return nil
 }

@@ -156,7 +156,6 @@ func (s *Service) Move(ctx context.Context, d service.Deletion) error {
 		return err
 	}
 	_ = s.store.WaitReadable(ctx) // on a full disk, the deletion makes the room for their units
-	s.complain(s.store.SaveVersion())
 	return s.store.SyncLog()
 }
 

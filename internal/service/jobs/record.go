@@ -105,7 +105,6 @@ func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) [
 	e.g.newest.Store(p)
 	gq.maxPop = max(gq.maxPop, p.Time)
 	e.records = true
-	e.needsVersion = e.needsVersion || p.Keyed
 	e.addRevive(p, point)
 	e.lastPoint = len(e.revives)
 	r := &e.revives[e.lastPoint-1]
@@ -181,19 +180,6 @@ func (g *group) hasOwnKey(j *job) bool {
 }
 
 func (j *job) hasKeyedPoint() bool { return len(j.points) > 0 && j.points[0].Keyed }
-
-// addVersion raises the store to pops.FormatVersion. It does so once in each segment, so that the record outlasts the job's message.
-// A second such record does no harm.
-func (e *edit) addVersion() error {
-	rd, q := e.g.store.Reader(), pops.VersionQueue
-	_, logEnd := rd.Bounds()
-	_, end := rd.QueueBounds(q.Topic, q.ID)
-	last, err := unitAt(rd.Queue(q.Topic, q.ID), end-1)
-	if err == nil && last.PhysicalOffset >= logEnd-logEnd%rd.SegmentSize() {
-		return nil
-	}
-	return e.draft.Add(&message.Message{Topic: q.Topic, QueueID: q.ID, Body: pops.AppendMarks(nil, e.g.Key, nil)})
-}
 
 // addTimer adds a revive record. Even one that is due goes through the timer, so that no acknowledgement overtakes its
 // check point.

@@ -58,7 +58,6 @@ func (e *edit) endLetters(kind pops.MarkKind, offset int64) {
 		e.setOffset(retries, pops.MarkPassed, retries.floor())
 	}
 	e.addReset(retries, pops.Mark{Kind: kind, Offset: offset})
-	e.needsVersion = e.needsVersion || kind != pops.MarkRedriven
 }
 
 // redriveLetter gives a dead letter back in the way that the group has last consumed.

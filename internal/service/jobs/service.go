@@ -51,8 +51,6 @@ type Store interface {
 	SaveOffsets() error
 	// Durably calls write once all earlier records are in their queues, and waits until the log is durable.
 	Durably(ctx context.Context, write func() error) error
-	// SaveVersion makes the store's marker state the format version that the dispatched records need.
-	SaveVersion() error
 	// SyncLog makes the stored batches durable, and so their offsets.
 	SyncLog() error
 	// ShareOffsets returns nil once any later leader would have the present offsets.

@@ -77,7 +77,6 @@ func (e *edit) cancelUnread(gq *groupQueue, at int64) {
 	}
 	e.markCancelled(gq, at, 0)
 	e.then(func() { gq.cancelled.Add(at) })
-	e.needsVersion = true
 }
 
 // markCancelled lets the tools tell a cancelled job from an acknowledged one.
@@ -136,7 +135,7 @@ func (q *Queue) RetryNow(ctx context.Context, id backlog.ID) error {
 
 // changeJob calls f with the records of a job and an edit of its group, and makes the result durable.
 func (q *Queue) changeJob(ctx context.Context, id backlog.ID, f func(*joint, *edit, *whereabouts) error) error {
-	s, needsVersion := q.service, false
+	s := q.service
 	change := func(j *joint) error {
 		if q.open.Err() != nil {
 			return context.Cause(q.open)
@@ -148,10 +147,7 @@ func (q *Queue) changeJob(ctx context.Context, id backlog.ID, f func(*joint, *ed
 		if err != nil {
 			return err
 		}
-		e := j.edit(q.key)
-		err = f(j, e, w)
-		needsVersion = e.needsVersion
-		return err
+		return f(j, j.edit(q.key), w)
 	}
 	if _, err := q.current(ctx); err != nil {
 		return err
@@ -171,11 +167,7 @@ func (q *Queue) changeJob(ctx context.Context, id backlog.ID, f func(*joint, *ed
 	}
 	// A handler that cancels its own job thereby ends ctx, so the wait for the disk must outlast that.
 	return grace.Do(ctx, s.Advancing, func(ctx context.Context) error {
-		err := s.store.Durably(ctx, func() error { return s.withRoom(ctx, write) })
-		if err == nil && needsVersion { // the next checkpoint would state the version too, so a failure is only logged
-			s.complain(errors.Join(s.store.WaitReadable(ctx), s.store.SaveVersion()))
-		}
-		return err
+		return s.store.Durably(ctx, func() error { return s.withRoom(ctx, write) })
 	})
 }
 

@@ -22,9 +22,6 @@ const (
 	CacheFile = layout.CatalogCache
 )
 
-// FormatVersion is the format version of a store that has a catalog.
-const FormatVersion = 6
-
 // AppendTo appends the content of a file to b: the byte 1, the three numbers of Last, the log's start at the last pruning, the
 // entries, each after its physical offset, and a big-endian CRC-32 of all that. The entries of [Table.KeepEarlier] come last.
 func (t *Table) AppendTo(b []byte) []byte {

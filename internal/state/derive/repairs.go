@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"strings"
@@ -98,6 +99,15 @@ func readJournalHead(fsys mappedfile.FS, dir string) (h journalHead) {
 		err = d.Decode(value)
 	}
 	return h
+}
+
+// CheckVersion refuses a store that a newer release has written.
+func CheckVersion(marker *ownfile.Marker) error {
+	if marker.FormatVersion > layout.FormatVersion {
+		return fmt.Errorf("%s: the store has format version %d, but this release knows only those up to %d; use a newer release",
+			layout.Marker, marker.FormatVersion, layout.FormatVersion)
+	}
+	return nil
 }
 
 // LoadMarker is [ownfile.LoadMarker] for a reader of the log. A repair that cuts the log leaves the marker as it is, and so does RocketMQ.

@@ -16,10 +16,7 @@ import (
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/format/ownfile"
-	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -75,22 +72,10 @@ type consumer struct {
 func (x *trial) consume(h *home) {
 	c := &consumer{trial: x, home: h}
 	o := x.held(h)
-	stated := hasKeyedFormat(h)
 	c.visit(o, reading, writing)
-	if hasKeyedFormat(h) {
-		x.facts.setCount("format", pops.FormatVersion)
-		if !stated {
-			x.facts["wrong format"] = "only a later opening states the version"
-		}
-	}
 	x.checkFiles(h, "wrong files")
 	o.HoldDelayed, o.Now = false, running(x.Now+afterAllDeadlines.Milliseconds())
 	c.visit(o, later)
-}
-
-// hasKeyedFormat reports whether a store's marker keeps out the releases that know no order keys.
-func hasKeyedFormat(h *home) bool {
-	return must(ownfile.LoadMarker(mappedfile.IOFS(h.files()))).FormatVersion >= pops.FormatVersion
 }
 
 // checkFiles adds a fact with a name if a check finds an error.

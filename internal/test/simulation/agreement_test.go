@@ -22,8 +22,7 @@ type comparison struct {
 	subject agreement.Subject
 	ways    []agreement.Way
 	// lostJobs is set after a skip of a record about jobs. An export may then ask that the source restores them first.
-	lostJobs   bool
-	hasExpired bool // retention has deleted a segment
+	lostJobs bool
 	// pastEnd lists the queues in which strayGroup is still past the end.
 	pastEnd []names.Queue
 	// trimmedPastEnd lists the queues that have lost their files, and with them an offset that a trim still names.
@@ -46,7 +45,7 @@ func (w *world) keepForWays(cuts bool) {
 		return
 	}
 	c := comparison{subject: agreement.Subject{Files: copyFiles(w.disk.power), Options: w.shape, Now: w.now(), IDs: batchIDs}}
-	c.lostJobs, c.hasExpired, c.pastEnd = w.model.hasLost(isJobRecord), w.model.start > 0, pastEnd
+	c.lostJobs, c.pastEnd = w.model.hasLost(isJobRecord), pastEnd
 	s := &c.subject
 	s.Options.DelayLevels, s.Options.DedupWindow = w.opts.DelayLevels, w.opts.DedupWindow
 	if slices.ContainsFunc(w.model.batches, func(b *batch) bool { return len(b.ids) > 0 && !believed(b.last(), w.now()) }) {
@@ -203,9 +202,6 @@ func compare(t *testing.T, comparisons []comparison) *violation {
 			got, err := way.Run(t, &c.subject)
 			if c.lostJobs && err != nil && strings.Contains(err.Error(), "which only the source can trace") {
 				continue
-			}
-			if c.hasExpired { // a copy of the log has the version only while a record needs it
-				delete(got, "format")
 			}
 			if want == nil {
 				first, want = got, got.AsWanted()

@@ -56,7 +56,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 	marker := &ownfile.Marker{
 		Dialect: c.rules.Name, Since55: c.rules.IndexesTags, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
 		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: cmp.Or(c.opts.DelayLevels, c.marker.DelayLevels), Clean: &c.clean,
-		FormatVersion: c.marker.FormatVersion, KeepUnconsumed: c.marker.KeepUnconsumed, RefuseWhenFull: c.marker.RefuseWhenFull,
+		FormatVersion: c.marker.FormatVersion, HasCatalog: c.marker.HasCatalog, KeepUnconsumed: c.marker.KeepUnconsumed, RefuseWhenFull: c.marker.RefuseWhenFull,
 		RecordCRC:         c.marker.RecordCRC,
 		CompactionLogSize: c.marker.CompactionLogSize, CompactionQueueSize: c.marker.CompactionQueueSize,
 	}

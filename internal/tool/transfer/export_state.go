@@ -23,7 +23,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
-	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -172,7 +171,7 @@ func (s *stateExporter) write(ctx context.Context, r *read.LogRecord) error {
 	case s.isDeleted(ctx, &r.Record):
 		return s.writeOrphan(ctx, r)
 	case string(r.Topic) == names.JobsTopic:
-		if r.QueueID != pops.VersionQueue.ID {
+		if r.QueueID != 1 {
 			s.lastMarks = r.Clone()
 		}
 		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})

@@ -60,7 +60,7 @@ func TestStoresOfEarlierReleasesOpenWholeAndGoOn(t *testing.T) {
 	}
 }
 
-func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
+func TestAnEarlierStoreGetsTheNewestFormatAndACatalog(t *testing.T) {
 	longtest.Only(t)
 	for _, name := range golden.Releases() {
 		t.Run(name, func(t *testing.T) {
@@ -72,7 +72,7 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 				require.NoError(t, err)
 				return string(marker)
 			}
-			require.NotContains(t, markerAfterClose(open(t, dir, o)), "formatVersion")
+			require.Regexp(t, `(?s)"formatVersion": 8,.*"hasCatalog": false`, markerAfterClose(open(t, dir, o)))
 
 			s := open(t, dir, o)
 			want, _ := s.Queue(ordersTopic, 0)
@@ -83,10 +83,10 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 			got, _ := s.Queue(ordersTopic, 0)
 			require.Equal(t, want, got)
 			marker := markerAfterClose(s)
-			require.Contains(t, marker, `"formatVersion": 6`)
+			require.Contains(t, marker, `"hasCatalog": true`)
 			requireHealthy(t, dir)
 
-			require.NoError(t, os.WriteFile(markerFile, []byte(strings.Replace(marker, `Version": 6`, `Version": 99`, 1)), 0o600))
+			require.NoError(t, os.WriteFile(markerFile, []byte(strings.Replace(marker, `Version": 8`, `Version": 99`, 1)), 0o600))
 			_, err := rocketstore.Open(dir, o)
 			require.ErrorContains(t, err, "format version 99")
 		})
@@ -118,7 +118,7 @@ func TestATopicOfAnEarlierStoreBecomesCompacted(t *testing.T) {
 			require.NoError(t, s.Close(t.Context()))
 			marker, err := os.ReadFile(filepath.Join(dir, layout.Marker))
 			require.NoError(t, err)
-			require.Contains(t, string(marker), `"formatVersion": 7`)
+			require.Contains(t, string(marker), `"formatVersion": 8`)
 			require.Equal(t, want, bodies(open(t, dir, o)))
 		})
 	}
