@@ -179,7 +179,7 @@ func (s *Store) ConsumerOffset(topic, group string, queueID int32) (int64, bool)
 // A group's name has 1 to 120 letters, digits and %, |, - or _; message.EscapeName makes any name valid. A group that already
 // has offsets keeps working, whatever its name. For any other name, or another negative offset, nothing is set: the error is logged,
 // and the next SaveConsumerOffsets returns it. [Batch.SetOffset] reports it at once.
-// Only this call can move the store's own groups, such as [TransactionGroup].
+// Only this call can move the store's own groups, such as CID_RMQ_SYS_TRANS.
 func (s *Store) SetConsumerOffset(topic, group string, queueID int32, offset int64) {
 	var err error
 	if offset < FromEnd {

@@ -1,6 +1,12 @@
 // Package rocketstore is an embeddable message store that reads and writes the store directories of RocketMQ.
-// Open a new directory, or one that a real 3.1, 4.x or 5.x broker wrote. Put messages, read them by queue, and find
-// them by key, id or time.
+//
+//	you want                    you consume with                       read
+//	jobs for workers            Queue.Run of package workqueue         docs/embed/workqueues.md
+//	a log with a saved place    Cursor.Tail and Cursor.Commit          docs/embed/consumers.md
+//	a broker                    Store.Poll, or package broker          docs/embed/embedding.md
+//
+// Each begins with [Open], which takes a new directory or one that a real 3.1, 4.x or 5.x broker wrote. It takes the writer's lock,
+// recovers from a crash if needed, and starts the background work. This program is of the second kind:
 //
 //	store, err := rocketstore.Open("/var/lib/orders", nil)
 //	if err != nil {
@@ -10,56 +16,49 @@
 //	if _, err := store.Put(ctx, &message.Message{Topic: "Orders", Body: []byte("paid")}); err != nil {
 //		return err
 //	}
-//	for record, err := range store.Tail(ctx, "Orders", 0, rocketstore.FromOldest) {
+//	cursor := store.Cursor("Orders", "billing", 0)
+//	for record, err := range cursor.Tail(ctx) {
 //		if err != nil {
 //			return err
 //		}
 //		fmt.Printf("%s\n", record.Body)
+//		if err := cursor.Commit(record); err != nil {
+//			return err
+//		}
 //	}
-//
-// [Open] takes the writer's lock, recovers from a crash if needed, and starts the background work.
-// docs/embed/embedding.md shows how to build a broker on the store.
 //
 // # What most programs need
 //
 //   - [Store.Put] stores a message.
-//   - [Store.Tail] reads a queue, and waits for more.
-//   - [Store.Cursor] reads for a consumer group, and remembers where it stopped. Package workqueue acknowledges messages singly.
 //   - [Store.NewBatch] stores messages, offsets and values all or none, so that each message is handled exactly once.
+//   - [Store.Cursor] reads for a consumer group, and remembers where it stopped.
+//   - [Store.ConsumerGroup] shows, pauses, resets and deletes a group.
+//   - [Store.Err] and [Store.Stats] report health and figures.
 //   - [Store.Close] leaves a directory that real RocketMQ opens as cleanly stopped.
 //
-// # Other ways to put
+// # For a broker
 //
 //   - To put now and wait for the disk later, use [Store.PutLoose] and then [Store.WaitDurable].
 //   - To store a batch request of RocketMQ, use [Store.PutBatch]. A crash may keep only its first messages.
-//   - To store a retry or a dead letter, which may exceed the size limit, use [Store.PutAgain].
-//
-// # Other ways to read
-//
-//   - To stop at the end of the queue, use [Store.Messages]. For one queue offset, use [Store.Message].
 //   - To borrow many records without copying them, use [Store.Get]. [Store.Poll] does so for many queues, and waits.
 //     [Store.PollCursors] does that for a consumer group.
-//   - To find by key, use [Store.Query]; by id, [Store.Lookup]; by time, [Store.OffsetAt]; by physical offset, [Store.MessageAt].
+//   - The offsets of its clients: [Store.ConsumerOffset], [Store.SetConsumerOffset], [Store.SaveConsumerOffsets],
+//     [Store.ForgetConsumerOffsets], [Store.ConsumerGroups].
+//   - Transactions: [Store.EndTransaction], [Store.OpenTransactions].
+//   - Its own tables of topics and groups: [Store.SaveTable].
 //
 // # The other methods, by task
 //
+//   - Reading without a group: [Store.Tail] waits for more, [Store.Messages] stops at the end, and [Store.Message] reads one.
+//   - Finding: by key, [Store.Query]; by id, [Store.Lookup]; by time, [Store.OffsetAt].
 //   - The bounds of queues: [Store.Queue], [Store.Queues].
-//   - Showing, pausing, resetting and deleting a group: [Store.ConsumerGroup].
 //   - The program's own state: [Store.Value], [Store.Values].
 //   - The last message of each key, kept for good: [Store.SetCompacted], [Store.Last], [Store.Compact].
-//   - Removing: [Store.DeleteTopic], [Store.Trim], [Store.Expire], [Store.Retention], [Store.SetRetention].
-//   - Progress of groups: [Store.ConsumerOffset], [Store.SetConsumerOffset], [Store.SaveConsumerOffsets],
-//     [Store.ForgetConsumerOffsets], [Store.ConsumerOffsets], [Store.GroupOffsets], [Store.ConsumerGroups],
-//     [Store.ConsumedTopics].
-//   - Timers and delay levels: [Store.CancelTimer], [Store.DelayLevels], [Store.DelayOffsets], [Store.SetDelayOffset].
-//   - Transactions: [Store.EndTransaction], [Store.OpenTransactions], [Store.CheckStats], [Store.StateTableInfo].
-//   - Syncing and waiting: [Store.Sync], [Store.Checkpoint], [Store.WaitAppended], [Store.WaitDispatched].
-//   - Health: [Store.Err], [Store.Stats], [Store.Report], [Store.Backlog], [Store.DiskSpace], [Store.IndexEnd].
+//   - Removing: [Store.CancelTimer], [Store.DeleteTopic], [Store.Trim], [Store.Expire], [Store.Retention], [Store.SetRetention].
+//   - Syncing and waiting: [Store.Sync], [Store.Checkpoint], [Store.WaitDispatched].
+//   - What opening found: [Store.Report], [Store.Dialect], [Store.Layout].
 //   - Backups: [Store.Snapshot], and [Options].Backup for a continuous one.
-//   - Settings: [Store.Layout], [Store.Dialect], [Store.SaveTable].
-//   - The log itself: [Store.Bounds], [Store.Records], [Store.LastRecord], [Store.RawAt], [Store.ReadRaw].
-//   - Writing a replica: [Store.AppendRaw], [Store.LimitDispatch], [Store.Truncate], [Store.Truncations],
-//     [Store.DropQueue], [Store.State].
+//   - The log itself: [Store.Bounds], [Store.ReadRaw], [Store.Truncate].
 //   - A crash, for tests: [Store.Abandon].
 //
 // # A small store

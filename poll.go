@@ -31,8 +31,7 @@ type PollResult struct {
 // A problem in one queue is the Err of its result, and the other queues go on:
 //   - an [*OffsetError]: the messages at Offset are deleted, or Offset is past the end. It moves to the nearest bound;
 //   - [ErrCorrupt]: Offset moves past a damaged record;
-//   - [ErrTruncated]: [Store.Truncate] removed messages before Offset during this call. It moves back to the cut.
-//     Compare [Store.Truncations] to notice a cut between two calls;
+//   - [ErrTruncated]: [Store.Truncate] removed messages before Offset during this call. It moves back to the cut;
 //   - any other error of Get, such as [ErrNotMended]: if Offset has not moved, pause before you ask for that queue again.
 //
 // Poll returns results or an error, never both. It fails when ctx ends, the store closes or a request is invalid. A

@@ -105,8 +105,8 @@ func (s *Store) endToFollow(k names.Queue) int64 {
 	return s.core().SkipGap(q, end)
 }
 
-// Message returns the record at a queue offset, while [Store.MessageAt] takes a physical offset. The record is a copy that stays
-// valid. Message sees every earlier put, and does not wait for later ones.
+// Message returns the record at a queue offset. The record is a copy that stays valid.
+// Message sees every earlier put, and does not wait for later ones.
 //
 // The error matches [ErrNotFound] if the queue has no message there. If the offset is outside the queue, it also matches an
 // [*OffsetError] with the bounds. A queue that does not exist is empty. If no message can have the topic or queue id, the error

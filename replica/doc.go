@@ -13,7 +13,7 @@
 //
 // A follower checks each record before it stores it, and acknowledges only synced bytes. It never overwrites its log:
 // if the master's log differs, it stops with a [*DivergedError]. To continue, cut the copy after the last common record
-// with [rocketstore.Store.Truncate]. [rocketstore.Store.LimitDispatch] hides messages until a follower has them.
+// with [rocketstore.Store.Truncate].
 //
 // The protocol has no authentication and no encryption. Every peer of Feed can read all messages. A rocketstore broker
 // can wrap it in TLS; see [Protection].

@@ -170,7 +170,9 @@ func TestOrderedPopsPassBothWays(t *testing.T) {
 
 func TestTheSecondFormOfRetryTopicsIsRead(t *testing.T) {
 	bubble(t, func(r *rig) {
+		r.options.HoldDelayed = true // to copy a record that no put would write
 		r.openStore()
+		r.options.HoldDelayed = false
 		record := commitlog.Record{
 			Magic: commitlog.MagicV1, Topic: []byte("%RETRY%kitchen+Orders"), ReconsumeTimes: 2, StoreTimestamp: r.now(),
 			Body: []byte("a"), BodyCRC: message.CRC([]byte("a")),

@@ -39,7 +39,7 @@ func (s *Store) Remove(ctx context.Context, invalid error, topic string, write f
 	if names.OfStore(topic) {
 		return fmt.Errorf("topic %s belongs to the store; only retention deletes from it", topic)
 	}
-	err := s.durably(ctx, func() error {
+	err := s.Durably(ctx, func() error {
 		s.retention.Reclaims.Store(true)
 		return write()
 	})
@@ -49,8 +49,8 @@ func (s *Store) Remove(ctx context.Context, invalid error, topic string, write f
 	return s.tiered.SaveFloors()
 }
 
-// durably calls write once all earlier records are in their queues, and waits until the log is durable.
-func (s *Store) durably(ctx context.Context, write func() error) error {
+// Durably calls write once all earlier records are in their queues, and waits until the log is durable.
+func (s *Store) Durably(ctx context.Context, write func() error) error {
 	if err := cmp.Or(s.CheckWritable(), ctx.Err()); err != nil {
 		return err
 	}

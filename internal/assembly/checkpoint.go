@@ -26,7 +26,7 @@ func (s *Store) Checkpoint(ctx context.Context) error {
 	unrecorded := s.jobs.RecordFinished(ctx)
 	err := s.checkpoints.write(ctx)
 	if err == nil && s.progress.Unsaved() {
-		err = s.saveProgress()
+		err = s.SaveProgress()
 	}
 	return cmp.Or(err, unrecorded)
 }
@@ -105,7 +105,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.removals.Checkpoint(s.syncLog)
+	s.removals.Checkpoint(s.SyncLog)
 	// The copies stay, and make no room. So they must not take what deletion needs.
 	if err := s.reserve.Do(reserve.Completing, func() error { return s.compactor.Checkpoint(ctx) }); err != nil {
 		return err
@@ -145,10 +145,10 @@ func (s *Store) settledUpTo(offset int64) int64 {
 func (s *Store) recordCleanStop(ctx context.Context) error {
 	if err := s.checkpoints.write(ctx); err != nil {
 		// The progress and the ends are still worth saving. But no end may be forgotten, because its queue may not be synced.
-		return errors.Join(err, s.saveProgress(), s.saveEnds())
+		return errors.Join(err, s.SaveProgress(), s.saveEnds())
 	}
 	s.ends.Forget(s.queues)
-	if err := errors.Join(s.saveProgress(), s.saveEnds()); err != nil {
+	if err := errors.Join(s.SaveProgress(), s.saveEnds()); err != nil {
 		return err
 	}
 	mark, err := derive.IndexMark(s.index) // the checkpoint has synced it

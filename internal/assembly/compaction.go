@@ -85,7 +85,7 @@ func (s *Store) createCompactor() {
 	s.compactor = compactor.New(serviceStore{s.writer, s}, compactor.Options{
 		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, Garbage: s.retention.Rules().Garbage(),
 		ReadOnly: s.Mode().OnlyReads(), Removals: s.removals,
-		Bounds: s.dispatch.Visibility.Bounds, Sync: s.syncLog, RunTask: s.dispatch.RunTask, EditTopics: s.editTopics, SharedTables: s.sharesTables(),
+		Bounds: s.dispatch.Visibility.Bounds, Sync: s.SyncLog, RunTask: s.dispatch.RunTask, EditTopics: s.editTopics, SharedTables: s.sharesTables(),
 		KeepDeletions: s.opts.Compaction.KeepDeletions, Member: s.membership(), Reserve: s.reserve, Logger: s.opts.Logger,
 		Others: compactor.Others{CheckNoJobs: s.jobs.CheckUnused, Transactions: s.OpenTransactions, WithTimers: s.timers.WithIndex, WaitWritten: s.WaitWritten},
 	})

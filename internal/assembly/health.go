@@ -49,7 +49,7 @@ func (s *Store) CheckAcceptsPuts() error {
 	return nil
 }
 
-// checkRefuseRatio is checkWritable plus the limit of [Retention].RefuseRatio.
+// checkRefuseRatio is checkWritable plus the limit of rocketstore.Retention.RefuseRatio.
 func (s *Store) checkRefuseRatio() error {
 	if err := s.CheckWritable(); err != nil {
 		return err

@@ -38,7 +38,7 @@ func (s *Store) Lookup(id string) (*message.Message, int64, error) {
 	return r.Message(), r.PhysicalOffset, nil
 }
 
-// MessageAt returns a copy of the message whose record starts at a physical offset. It returns [ErrNotFound] if no
+// MessageAt returns a copy of the message whose record starts at a physical offset. It returns rocketstore.ErrNotFound if no
 // record starts there, and a [*mappedfile.CorruptError] if the record is damaged.
 func (s *Store) MessageAt(offset int64) (*message.Message, error) {
 	r, v, err := s.recordAt(offset)
@@ -98,8 +98,8 @@ func (s *Store) isHeld(offset int64) bool {
 	return offset >= held
 }
 
-// Records yields copies of the whole log's records in order, while [Store.Messages] reads one queue. from is the physical offset
-// at which the first record starts. It includes the store's own records, and the messages that [Store.Trim] and
+// Records yields copies of the whole log's records in order, while rocketstore.Store.Messages reads one queue. from is the physical offset
+// at which the first record starts. It includes the store's own records, and the messages that rocketstore.Store.Trim and
 // [Store.DeleteTopic] have removed. If [Store.Truncate] runs meanwhile, the last value is [ErrTruncated].
 func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {

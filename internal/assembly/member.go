@@ -96,8 +96,8 @@ func (m *member) propose(ctx context.Context, c *change.Change) error {
 	return nil
 }
 
-// shareOffsets returns nil once any later leader would have the present consumer offsets.
-func (s *Store) shareOffsets() error {
+// ShareOffsets returns nil once any later leader would have the present consumer offsets.
+func (s *Store) ShareOffsets() error {
 	if s.Mode() != Member {
 		return nil
 	}

@@ -176,7 +176,7 @@ func (s *opener) review(ctx context.Context) error {
 	if !s.progress.Unsaved() {
 		return nil
 	}
-	return s.saveOrPostponeProgress() // after a crash, the old progress would hide the messages that take those queue offsets
+	return s.SaveOrPostponeProgress() // after a crash, the old progress would hide the messages that take those queue offsets
 }
 
 // unsettled returns the physical offset from which the services must review the log.
@@ -209,7 +209,7 @@ func (s *Store) start() {
 		s.background.Go(func() { s.services.lead(ctx) })
 	}
 	if s.Mode() != Writer { // a writer's delivery saves the progress
-		s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })
+		s.background.Go(func() { s.progress.SaveChanges(ctx, s.SaveProgress, s.opts.Logger) })
 	}
 	s.background.Go(func() { s.compactor.Run(ctx) })
 	s.retention.ArmSizeWatch(true)

@@ -102,7 +102,7 @@ func (s *opener) createWriter() {
 		postponed.Marker:   s.savePostponedMarker,
 		postponed.Groups:   s.reviewGroups,
 		postponed.Ends:     s.saveEnds,
-		postponed.Progress: s.saveOffsets,
+		postponed.Progress: s.SaveOffsets,
 		postponed.Fillers:  s.finishEnds,
 	}
 	s.progress.Postponed = &s.postponed

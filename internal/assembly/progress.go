@@ -27,7 +27,7 @@ func (s *Store) SetOffset(topic, group string, queueID int32, offset int64) {
 }
 
 // ConsumerOffsets returns a copy of all stored offsets in file order, including the store's own: those of
-// [TransactionGroup], and one of the group CID_RMQ_SYS_ATOMIC_BATCH once a [Batch] has had offsets or ids.
+// [names.TransactionGroup], and one of the group CID_RMQ_SYS_ATOMIC_BATCH once a rocketstore.Batch has had offsets or ids.
 func (s *Store) ConsumerOffsets() []ConsumerProgress {
 	var all []ConsumerProgress
 	for _, o := range s.progress.List() {
@@ -53,17 +53,17 @@ func (s *Store) SaveConsumerOffsets() error {
 	if err := s.CheckWritable(); err != nil {
 		return err
 	}
-	if err := s.saveProgress(); err != nil {
+	if err := s.SaveProgress(); err != nil {
 		return err
 	}
 	if err := s.progress.TakeRefusal(); err != nil || !s.retention.Rules().KeepUnconsumed {
 		return err
 	}
-	return s.shareOffsets()
+	return s.ShareOffsets()
 }
 
-// saveProgress saves the progress of groups and services.
-func (s *Store) saveProgress() error {
+// SaveProgress saves the progress of groups and services.
+func (s *Store) SaveProgress() error {
 	if s.leads() {
 		s.cuts.RLock()
 		err := s.services.each(service.Service.Save)
@@ -72,18 +72,18 @@ func (s *Store) saveProgress() error {
 			return err
 		}
 	}
-	return s.saveOffsets()
+	return s.SaveOffsets()
 }
 
-// saveOffsets saves the progress as it is.
-func (s *Store) saveOffsets() error {
+// SaveOffsets saves the progress as it is.
+func (s *Store) SaveOffsets() error {
 	s.saveMissed() // first, because an offset that has read on no longer shows a loss
 	return s.saveState(func() error { return s.progress.Save(s.fsys, s.log) })
 }
 
-// saveOrPostponeProgress is saveOffsets that leaves the save to the next put if even the reserve has no room.
-func (s *Store) saveOrPostponeProgress() error {
-	if err := s.saveOffsets(); !errors.Is(err, syscall.ENOSPC) {
+// SaveOrPostponeProgress is SaveOffsets that leaves the save to the next put if even the reserve has no room.
+func (s *Store) SaveOrPostponeProgress() error {
+	if err := s.SaveOffsets(); !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
 	s.progress.SaveBeforePut()

@@ -70,7 +70,7 @@ func (s *Store) hasQueues(topic string) bool {
 	return false
 }
 
-// unknownQueue returns the error for a queue that does not exist. It matches [ErrNotFound].
+// unknownQueue returns the error for a queue that does not exist. It matches rocketstore.ErrNotFound.
 func (s *Store) unknownQueue(topic string, queueID int32) error {
 	if err := s.CheckName(topic, queueID); err != nil {
 		return fmt.Errorf("%w: %w", reader.ErrNotFound, err)

@@ -42,7 +42,7 @@ const NoDispatchLimit int64 = math.MaxInt64
 
 // LimitDispatch keeps the records that end after a physical offset out of queues, index and state table. A replicated
 // store uses it to hide messages until enough copies have them. Appends and reads by physical offset are not affected,
-// and records that are already dispatched stay visible. A [Batch] is held back whole, with its offsets.
+// and records that are already dispatched stay visible. A rocketstore.Batch is held back whole, with its offsets.
 //
 // The limit is not saved: Close and recovery dispatch the whole log. [Store.Truncate] removes unconfirmed records.
 func (s *Store) LimitDispatch(offset int64) error {
@@ -106,7 +106,7 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 				s.SetOffset(topic, p.Group, queueID, 0)
 			}
 		}
-		if err := s.saveOffsets(); err != nil {
+		if err := s.SaveOffsets(); err != nil {
 			return err
 		}
 		s.ends.Lower(topic, queueID, 0)

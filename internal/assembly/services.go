@@ -9,7 +9,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/watch"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
@@ -19,7 +18,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/statetx"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/state"
-	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -33,7 +31,7 @@ func (s *opener) createServices() error {
 		Deriver: s.deriver, Hold: s.Mode().Holds(), Refusal: s.CheckWritable, Ended: s.hasEnded, Logger: s.opts.Logger,
 	})
 	holds := func() bool { return s.Mode().Holds() }
-	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Hold: holds, Refusal: s.CheckWritable, Sync: s.syncLog, Logger: s.opts.Logger})
+	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Hold: holds, Refusal: s.CheckWritable, Sync: s.SyncLog, Logger: s.opts.Logger})
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.Mode().OnlyReads(), Widen: s.Widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
 		Reserve: s.reserve, Refusal: s.CheckWritable, Hold: holds,
@@ -42,7 +40,7 @@ func (s *opener) createServices() error {
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{
 		FS: s.fsys, Batches: s.batches, Hold: s.Mode().Holds(), Refusal: s.CheckWritable, Copies: s.isFollower,
-		AwaitDeletion: s.retention.Size.AwaitDeletion, Sync: s.syncLog,
+		AwaitDeletion: s.retention.Size.AwaitDeletion, Sync: s.SyncLog,
 		LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
 	if s.tx == nil {
@@ -66,7 +64,7 @@ func (s *opener) createServices() error {
 	}
 	warnings, err := s.removals.Open()
 	if err == nil && !s.Mode().OnlyReads() { // if another program has deleted segments, save their values before a batch replaces them
-		s.removals.Checkpoint(s.syncLog)
+		s.removals.Checkpoint(s.SyncLog)
 	}
 	for _, text := range warnings {
 		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindDamagedTable, File: path.Join(recovery.QueueDir, names.CatalogTopic), Text: text})
@@ -93,46 +91,31 @@ func (s *opener) createServices() error {
 // followsMaster reports whether the store is a copy that has not put a record of its own since it last received some.
 func (s *Store) followsMaster() bool { return s.isFollower() && s.writer.Uncounted() }
 
-// serviceStore is a store as its services see it. It keeps these methods out of the API of [Store].
+// serviceStore is a store as its services see it. Its own methods are those that mean something else to a service.
 type serviceStore struct {
 	change.Applier
-	store *Store
+	*Store
 }
 
-func (s serviceStore) Reader() *reader.Reader     { return s.store.reader }
-func (s serviceStore) Log() state.Log             { return state.LogOf(s.store.fsys, s.store.log) }
-func (s serviceStore) Encoder() *change.Encoder   { return s.store.encoder }
-func (s serviceStore) Progress() *progress.Tables { return s.store.progress }
-func (s serviceStore) SaveProgress() error        { return s.store.saveProgress() }
-func (s serviceStore) Now() int64                 { return s.store.Now() }
+func (s serviceStore) Log() state.Log { return state.LogOf(s.fsys, s.log) }
 
-func (s serviceStore) SaveOrPostponeProgress() error {
-	return s.store.saveOrPostponeProgress()
-}
-
-func (s serviceStore) Removed(r *commitlog.Record) bool { return s.store.removals.Hides(r) }
-func (s serviceStore) LastDeletion() int64              { return s.store.removals.LastDeletion() }
+func (s serviceStore) Removed(r *commitlog.Record) bool { return s.removals.Hides(r) }
+func (s serviceStore) LastDeletion() int64              { return s.removals.LastDeletion() }
 
 func (s serviceStore) AwaitSync(ctx context.Context, upTo int64) error {
-	return s.store.writer.AwaitSync(ctx, upTo)
+	return s.writer.AwaitSync(ctx, upTo)
 }
 
-func (s serviceStore) WaitReadable(ctx context.Context) error { return s.store.waitChanges(ctx) }
+func (s serviceStore) WaitReadable(ctx context.Context) error { return s.waitChanges(ctx) }
 
-func (s serviceStore) WaitPuts(ctx context.Context) error { return s.store.WaitReadable(ctx) }
-
-func (s serviceStore) WaitTopics(ctx context.Context, topics []string) error {
-	return s.store.waitTopics(ctx, topics)
-}
-
-func (s serviceStore) WaitWritten(ctx context.Context) error { return s.store.WaitWritten(ctx) }
+func (s serviceStore) WaitPuts(ctx context.Context) error { return s.Store.WaitReadable(ctx) }
 
 func (s serviceStore) WaitDispatched(ctx context.Context, upTo int64) error {
-	return s.store.dispatch.Wait(ctx, upTo)
+	return s.dispatch.Wait(ctx, upTo)
 }
 
 func (s serviceStore) WaitQueue(ctx context.Context, topic string, id int32, at int64) {
-	s.store.dispatch.Tails.Wait(ctx, watch.Place{Topic: topic, QueueID: id, Offset: at})
+	s.dispatch.Tails.Wait(ctx, watch.Place{Topic: topic, QueueID: id, Offset: at})
 }
 
 // services lists all services of a store.

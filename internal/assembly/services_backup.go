@@ -61,7 +61,7 @@ func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, ownfile.Marker
 	marker.HasCatalog = s.hasCatalog()
 	s.cuts.RUnlock()
 	if !s.closed.Load() && s.progress.Unsaved() {
-		_ = s.saveProgress() // older offsets will do, and a failing disk needs its backup most
+		_ = s.SaveProgress() // older offsets will do, and a failing disk needs its backup most
 	}
 	from := s.snapshotSource()
 	view := &snapshot.View{Source: from, Options: from.Options, Expired: u.expired}
@@ -84,7 +84,7 @@ func (u uploadedStore) End(ctx context.Context, _ int64) (end int64, err error) 
 	if s.log.Flushed() >= end {
 		return end, nil
 	}
-	return end, s.syncLog()
+	return end, s.SyncLog()
 }
 
 func (u uploadedStore) expired(_ context.Context, logStart int64) (*ends.Table, error) {

@@ -41,72 +41,63 @@ func (s *Store) createJobs() {
 
 // LoadTable loads one of the tables that a store saves for RocketMQ. Those of a member pass through its broker group.
 func (s serviceStore) LoadTable(table config.Table) error {
-	if slices.ContainsFunc(s.store.opts.Tables, func(kept config.Table) bool { return kept.File() == table.File() }) {
+	if slices.ContainsFunc(s.opts.Tables, func(kept config.Table) bool { return kept.File() == table.File() }) {
 		return errors.ErrUnsupported
 	}
-	return s.store.loadTable(table)
+	return s.loadTable(table)
 }
 
-func (s serviceStore) SaveTable(table config.Table) error { return s.store.writeTable(table) }
+func (s serviceStore) SaveTable(table config.Table) error { return s.writeTable(table) }
 
 // jobsStore is a store as work queues see it.
 type jobsStore struct{ serviceStore }
 
 func (s jobsStore) Topics(prefix string) iter.Seq[string] {
-	return s.store.queues.TopicsWithPrefix(prefix)
+	return s.queues.TopicsWithPrefix(prefix)
 }
 
 func (s jobsStore) QueuesBackward(topic string) iter.Seq[*consumequeue.Queue] {
-	return s.store.queues.QueuesBackward(topic)
+	return s.queues.QueuesBackward(topic)
 }
 
-func (s jobsStore) Refusal() error { return s.store.CheckOpenForWriting() }
+func (s jobsStore) Refusal() error { return s.CheckOpenForWriting() }
 
-func (s jobsStore) SaveOffsets() error { return s.store.saveOffsets() }
+func (s jobsStore) KeepsUnconsumed() bool { return s.retention.Rules().KeepUnconsumed }
 
-func (s jobsStore) ShareOffsets() error { return s.store.shareOffsets() }
-
-func (s jobsStore) KeepsUnconsumed() bool { return s.store.retention.Rules().KeepUnconsumed }
-
-func (s jobsStore) Durably(ctx context.Context, write func() error) error {
-	return s.store.durably(ctx, write)
-}
 
 func (s jobsStore) AwaitRoom(ctx context.Context, short *change.RoomError) error {
-	return s.store.retention.Size.AwaitRoomFor(ctx, short)
+	return s.retention.Size.AwaitRoomFor(ctx, short)
 }
 
 func (s jobsStore) KeepsLetters() (keeps bool, maxAge time.Duration) {
-	rules := s.store.retention.Rules()
+	rules := s.retention.Rules()
 	return rules.RefuseWhenFull, rules.MaxAge
 }
 
-func (s jobsStore) SyncLog() error { return s.store.syncLog() }
-
-func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.InLog(q) }
+func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.InLog(q) }
 
 func (s jobsStore) NextOffset(topic string, id int32) int64 {
-	return s.store.NextOffset(names.Queue{Topic: topic, ID: id})
+	return s.Store.NextOffset(names.Queue{Topic: topic, ID: id})
 }
 
 func (s jobsStore) WithTimers(ctx context.Context, f func(*timerindex.Index) error) error {
-	return s.store.timers.WithIndex(ctx, f)
+	return s.timers.WithIndex(ctx, f)
 }
 
 func (s jobsStore) PauseDelays(ctx context.Context, f func() error) error {
-	return s.store.delays.Pause(ctx, f)
+	return s.delays.Pause(ctx, f)
 }
 
 func (s jobsStore) EndTimers(ctx context.Context, sets [][]int64) error {
-	return s.store.timers.EndTogether(ctx, sets)
+	return s.timers.EndTogether(ctx, sets)
 }
 
 func (s jobsStore) Commit(ctx context.Context, d *batches.Draft) error {
-	if err := s.store.CheckWritable(); err != nil {
+	if err := s.CheckWritable(); err != nil {
 		return err
 	}
-	if _, end := s.store.log.Bounds(); len(d.Offsets) > 0 && end > s.store.dispatch.Live.Limit() &&
-		s.NextOffset(names.BatchTopic, batchlog.TrailerQueue) > s.store.progress.NextTrailer() {
+	if _, end := s.log.Bounds(); len(d.Offsets) > 0 && end > s.dispatch.Live.Limit() &&
+		s.NextOffset(names.BatchTopic, batchlog.TrailerQueue) > s.progress.NextTrailer() {
 		return dispatch.ErrHeldBack // showing these offsets would also show those of the earlier batches
 	}
 	err := d.Commit(ctx)
@@ -114,7 +105,7 @@ func (s jobsStore) Commit(ctx context.Context, d *batches.Draft) error {
 		return err
 	}
 	// A batch that the limit holds back may have come between the check and the commit. Both then wait for dispatch.
-	if len(d.Offsets) == 0 || d.End() <= s.store.dispatch.Live.Limit() || d.TrailerNumber() <= s.store.progress.NextTrailer() {
+	if len(d.Offsets) == 0 || d.End() <= s.dispatch.Live.Limit() || d.TrailerNumber() <= s.progress.NextTrailer() {
 		d.ShowOffsets(ctx, err != nil)
 	}
 	return err

@@ -88,7 +88,7 @@ type missedHolder struct {
 func (h *missedHolder) Secure(ctx context.Context, d service.Deletion) error {
 	s := h.store
 	if !d.Agreed && s.progress.HasMoreThan(0) {
-		_ = s.shareOffsets() // a store that no longer leads does not delete either
+		_ = s.ShareOffsets() // a store that no longer leads does not delete either
 	}
 	start, _ := s.log.Bounds()
 	h.losses = s.findLosses(ctx, groups.Taking{Jobs: d.Urgency == service.Forced, Span: func(q *consumequeue.Queue) backlog.Span {

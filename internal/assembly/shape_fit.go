@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// fitSizes chooses the sizes that the options leave open, so that a new store fits into [Retention].MaxDisk or a small volume.
+// fitSizes chooses the sizes that the options leave open, so that a new store fits into rocketstore.Retention.MaxDisk or a small volume.
 func (s *opener) fitSizes(marker *ownfile.Marker) error {
 	o := &s.opts
 	given := s.withUses(retention.Sizes{
@@ -43,7 +43,7 @@ func (s *opener) smallVolume(marker *ownfile.Marker) (bytes int64, small bool) {
 // compactionSegment is the default length of a compaction log's file.
 const compactionSegment = 100 << 20
 
-// checkFit refuses a [Retention].MaxDisk that the store's sizes cannot meet. It sizes the compaction logs, if nothing has yet.
+// checkFit refuses a rocketstore.Retention.MaxDisk that the store's sizes cannot meet. It sizes the compaction logs, if nothing has yet.
 func (s *opener) checkFit() error {
 	z := &s.shape
 	if s.opts.Retention.MaxDisk == 0 {

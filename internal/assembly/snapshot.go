@@ -19,13 +19,13 @@ func (s *Store) Snapshot(ctx context.Context, dir string) error {
 	cuts := s.Truncations()
 	from := s.snapshotSource()
 	_ = s.WaitWritten(ctx) // opening the backup dispatches the rest
-	err := s.saveProgress()
+	err := s.SaveProgress()
 	if err == nil {
 		err = from.CopyTo(ctx, dir, func() error {
 			if s.Truncations() != cuts {
 				return ErrTruncated
 			}
-			return s.syncLog() // a power cut must not leave the backup ahead of the store
+			return s.SyncLog() // a power cut must not leave the backup ahead of the store
 		})
 	}
 	if err != nil {

@@ -114,7 +114,7 @@ func (s *Store) Dialect() *dialect.Dialect { return s.dialect }
 func (s *Store) Bounds() (start, end int64) { return s.log.Bounds() }
 
 // Backlog returns the store's own unfinished work, not the lag of consumers. It counts the bytes of the log that are not synced
-// yet, and those that are not dispatched yet. For a group's lag, use [ConsumerGroup.Status].
+// yet, and those that are not dispatched yet. For a group's lag, use rocketstore.ConsumerGroup.Status.
 func (s *Store) Backlog() (unsynced, undispatched int64) {
 	_, end := s.log.Bounds()
 	return max(0, end-s.log.Flushed()), max(0, end-s.dispatch.Offset.Load())
@@ -126,10 +126,11 @@ func (s *Store) Sync() error {
 		return mappedfile.ErrClosed
 	}
 	unrecorded := s.jobs.RecordFinished(context.Background())
-	return cmp.Or(s.syncLog(), unrecorded)
+	return cmp.Or(s.SyncLog(), unrecorded)
 }
 
-func (s *Store) syncLog() error {
+// SyncLog makes all written records durable.
+func (s *Store) SyncLog() error {
 	_, _, err := s.log.Sync()
 	return err
 }

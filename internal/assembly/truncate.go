@@ -42,7 +42,11 @@ func (s *Store) Truncate(ctx context.Context, offset int64) error {
 
 // Truncations returns how often [Store.Truncate] has shortened the log since Open. A caller of [Store.ReadRaw] can
 // compare it to notice that the bytes it has read may be gone.
-func (s *Store) Truncations() int { return len(s.cuts.All()) }
+func (s *Store) Truncations() int {
+	s.cuts.RLock()
+	defer s.cuts.RUnlock()
+	return len(s.cuts.List)
+}
 
 // QueueEnds holds the new ends of the queues that a truncation shortens.
 type QueueEnds map[names.Queue]int64
@@ -52,12 +56,6 @@ type CutHistory struct {
 	sync.RWMutex
 	List   []QueueEnds
 	copies inuse.OpenFiles // of snapshots and backups, where their open files cannot be cut
-}
-
-func (h *CutHistory) All() []QueueEnds {
-	h.RLock()
-	defer h.RUnlock()
-	return h.List
 }
 
 // truncation is one call of Truncate.

@@ -52,7 +52,7 @@ func (c *truncation) takeBack() error {
 	}); err != nil {
 		return err
 	}
-	return c.saveOffsets()
+	return c.SaveOffsets()
 }
 
 // nextOf returns where a queue continues after the cut, whatever its units show.

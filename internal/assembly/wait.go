@@ -48,8 +48,8 @@ func (s *Store) WaitQueue(ctx context.Context, k names.Queue) error {
 	return s.WaitReadable(ctx)
 }
 
-// waitTopics is waitQueue for all queues of some topics.
-func (s *Store) waitTopics(ctx context.Context, topics []string) error {
+// WaitTopics is waitQueue for all queues of some topics.
+func (s *Store) WaitTopics(ctx context.Context, topics []string) error {
 	if !s.MaySkipWait() {
 		return s.WaitReadable(ctx)
 	}

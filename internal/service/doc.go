@@ -14,7 +14,7 @@
 //
 // # Adding a service
 //
-// Each folder beneath is one service, or a helper of some. They may import engine and the layers below it, but not the root package.
-// Implement [Service], with [Passive] for the methods without work, and list the service in createServices of the root package.
+// Each folder beneath is one service, or a helper of some. They may import engine and the layers below it, but not package assembly.
+// Implement [Service], with [Passive] for the methods without work, and list the service in createServices of package assembly.
 // Then add it to the tests of [Holder].
 package service

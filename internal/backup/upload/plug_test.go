@@ -68,6 +68,7 @@ func TestACopyUploadsNoPartOfARecord(t *testing.T) {
 		master.open()
 		whole, end := master.put("T", 1), master.put("T", 1)
 		r, log := newRig(master.T, master.bucket), master.log()
+		r.opts.HoldDelayed = true
 		r.openWithBackup(nil)
 		require.NoError(r, (*assembly.Store)(r.store).AppendRaw(r.Context(), 0, []byte(log[:end-5])))
 		r.flush(r.backup)

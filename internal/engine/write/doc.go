@@ -51,7 +51,7 @@
 // the change's Results how far it has come, and continues there.
 //
 // A member does not append a change itself. It passes the change to Writer.Propose, and the leader assigns the offsets. The agreed
-// bytes come back to each member through [Writer.AppendRaw], and go on at step 5. The interface role in the root package holds
+// bytes come back to each member through [Writer.AppendRaw], and go on at step 5. The modes of package assembly say
 // what else differs between a lone store and a member.
 //
 // A change costs a second copy of each message. So an atomic batch saves syncs, but no processor time; BenchmarkBatch in package

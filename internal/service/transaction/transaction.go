@@ -3,7 +3,7 @@
 // A [Checker] asks producers about their open transactions, in rounds. An engine decides what a round visits. The checker keeps
 // the time, sends the questions, and counts and logs the results.
 //
-// The root package documents the fields of the types, as TransactionEnd, OpenTransaction, Checks, CheckRequest, CheckRun and CheckStats.
+// The root package documents the fields of the types, as TransactionEnd, OpenTransaction, Checks and CheckRequest.
 package transaction
 
 import (

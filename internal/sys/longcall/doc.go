@@ -8,5 +8,5 @@
 // syncs that puts wait for stay ordinary calls: through this package they were a tenth slower.
 //
 // Go has no public way to do this. The package uses two functions of the runtime that Go keeps for such users;
-// see https://go.dev/issue/67401. BenchmarkBesideReaders in bench/internal/tune shows the gain.
+// see https://go.dev/issue/67401. BenchmarkBesideReaders in internal/bench/tune shows the gain.
 package longcall

@@ -211,7 +211,7 @@ func TestCopyShowsABatchWhoseFirstPieceEndsInARecordsHeader(t *testing.T) {
 		require.NoError(t, source.ReadRaw(0, 8192, func(b []byte) error { log = append(log, b...); return nil }))
 		for extra := range int64(10) {
 			o.FS = memfs.New()
-			s, cut := open(t, "", o), results[1].PhysicalOffset+extra
+			s, cut := open(t, "", forCopying(o)), results[1].PhysicalOffset+extra
 			require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), 0, log[:cut]))
 			synctest.Wait()
 			require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), cut, log[cut:]))

@@ -35,7 +35,7 @@ func withExpiredQueue(t *testing.T, dir string, next int64) *rocketstore.Store {
 	o := small()
 	o.QueueSegmentSize = unitsPerFile * consumequeue.UnitSize
 	o.Retention.KeepQueues = true // as between two sweeps, only the queue's file shows its end
-	s := open(t, dir, o)
+	s := open(t, dir, forCopying(o))
 	// The store continues a log that had room for all the messages.
 	start := (next*commitlog.MinRecordSize/o.SegmentSize + 1) * o.SegmentSize
 	last := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("T"), PhysicalOffset: start, QueueOffset: next - 1, StoreTimestamp: 1}

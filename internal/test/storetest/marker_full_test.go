@@ -64,7 +64,7 @@ func TestPutsWaitForAMarkerThatClaimsTooMuch(t *testing.T) {
 	require.ErrorIs(t, s.Close(t.Context()), rocketstore.ErrDiskFull)
 
 	s.opts.Recovery.OnDamage = recovery.Refuse
-	s.Store = open(t, "", s.opts)
+	s.Store = open(t, "", forCopying(s.opts))
 	require.Equal(t, "5.3", s.Dialect().Name)
 	require.Len(t, bodies(t, s.Store, "T", 0), 1)
 	_, err = s.Put(t.Context(), msg("T", 0, "new", "", ""))

@@ -238,7 +238,7 @@ func TestReaderGoesOnWhenTheRestOfARecordArrives(t *testing.T) {
 		raw = append(raw, b...)
 	}
 	o.FS = memfs.New()
-	replica, cut := open(t, "", o), len(raw)-100
+	replica, cut := open(t, "", forCopying(o)), len(raw)-100
 	require.NoError(t, (*assembly.Store)(replica).AppendRaw(t.Context(), 0, raw[:cut]))
 	read := 0
 	for _, err := range (*assembly.Store)(replica).Records(0) {

@@ -95,7 +95,7 @@ func TestOtherCallsOnATopicExplainEscaping(t *testing.T) {
 
 // RocketMQ has stored topics that a put refuses.
 func TestAStoredTopicKeepsItsInvalidName(t *testing.T) {
-	source, s := open(t, golden.TempDir(t), small()), open(t, golden.TempDir(t), small())
+	source, s := open(t, golden.TempDir(t), small()), open(t, golden.TempDir(t), forCopying(small()))
 	put, err := source.Put(t.Context(), msg("odd_topic", 0, "body", "tag", "k"))
 	require.NoError(t, err)
 	require.NoError(t, source.ReadRaw(0, put.Size, func(b []byte) error {

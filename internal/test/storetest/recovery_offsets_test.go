@@ -34,7 +34,7 @@ func TestAWrongQueueOffsetHidesNoOtherMessage(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			dir, o := golden.TempDir(t), small()
-			s := open(t, dir, o)
+			s := open(t, dir, forCopying(o))
 			var want []string
 			var damaged int64
 			start := c.first * o.SegmentSize // retention has deleted the earlier messages

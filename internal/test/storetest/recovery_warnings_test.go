@@ -77,7 +77,7 @@ func (h *harmed) queue() string { return h.path("consumequeue/T/0/" + mappedfile
 // raw appends a record as it is, as a replica does, and kills the store.
 func (h *harmed) raw(t *testing.T, r commitlog.Record) {
 	t.Helper()
-	s := open(t, h.dir, nil)
+	s := open(t, h.dir, &rocketstore.Options{HoldDelayed: true})
 	h.feed(t, s, r)
 	h.stop(t, s)
 }
@@ -412,7 +412,7 @@ func TestLiveDispatchWarnsInTheLog(t *testing.T) {
 	h := newHarmed(t, "3.1", true)
 	var text bytes.Buffer
 	h.opts.Logger = slog.New(slog.NewTextHandler(&text, nil))
-	s := open(t, h.dir, &h.opts)
+	s := open(t, h.dir, forCopying(&h.opts))
 	h.feed(t, s, commitlog.Record{Topic: []byte("T"), SysFlag: message.FlagRollback, PreparedTransactionOffset: 5, Properties: []byte("PGROUP\x01g\x02")})
 	h.feed(t, s, commitlog.Record{Topic: []byte("a/b")})
 	require.NoError(t, s.Close(context.Background()))

@@ -41,7 +41,7 @@ func TestAReplicaBeginsWhereItsSourceDoes(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, killed %t", name, killed), func(t *testing.T) {
 				o := small()
 				o.FS = memfs.New()
-				s := open(t, "", o)
+				s := open(t, "", forCopying(o))
 				for i := first; i < first+5 && offsets[i]/segment == offsets[first]/segment; i++ {
 					require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), offsets[i], records[i]))
 				}
@@ -86,7 +86,7 @@ func TestAFeedThatEndsInsideARecordHoldsUpNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := small()
 		o.FS = memfs.New()
-		s, err := rocketstore.Open("", o)
+		s, err := rocketstore.Open("", forCopying(o))
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -98,7 +98,7 @@ func TestAFeedThatEndsInsideARecordHoldsUpNobody(t *testing.T) {
 		require.ErrorContains(t, err, "ends inside a record")
 		require.NoError(t, s.Close(ctx))
 
-		s, err = rocketstore.Open("", o)
+		s, err = rocketstore.Open("", forCopying(o))
 		require.NoError(t, err)
 		require.Empty(t, s.Report().Warnings)
 		_, end := s.Bounds()
@@ -124,14 +124,29 @@ func TestAFeedThatEndsInsideARecordIsClosedAndOpened(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 	b, err := os.ReadFile(filepath.Join(source, "commitlog", mappedfile.SegmentName(0)))
 	require.NoError(t, err)
-	r := open(t, dir, small())
+	r := open(t, dir, forCopying(small()))
 	require.NoError(t, (*assembly.Store)(r).AppendRaw(t.Context(), 0, b[:end-20]))
 	require.NoError(t, r.Close(t.Context()))
-	r = open(t, dir, small())
+	r = open(t, dir, forCopying(small()))
 	require.Len(t, bodies(t, r, "T", 0), 4)
 	_, at := r.Bounds()
 	require.NoError(t, (*assembly.Store)(r).AppendRaw(t.Context(), at, b[at:end]))
 	require.NoError(t, r.WaitDispatched(t.Context(), end))
 	require.Len(t, bodies(t, r, "T", 0), 5)
 	require.NoError(t, r.Close(t.Context()))
+}
+
+// forCopying returns the options for a store that receives the bytes of another log.
+func forCopying(o *rocketstore.Options) *rocketstore.Options {
+	held := *o
+	held.HoldDelayed = true
+	return &held
+}
+
+// It would deliver the delayed messages that its master delivers too, and the two logs would part.
+func TestAStoreThatDeliversByItselfCopiesNoLog(t *testing.T) {
+	s := open(t, "", &rocketstore.Options{FS: memfs.New(), SegmentSize: 8192})
+	require.ErrorContains(t, (*assembly.Store)(s).AppendRaw(t.Context(), 0, []byte{0}), "open it with HoldDelayed")
+	_, end := s.Bounds()
+	require.Zero(t, end)
 }

@@ -182,3 +182,11 @@ func TestAMemberChecksOnlyWhileItLeadsAndIsOpen(t *testing.T) {
 		require.Len(t, asked, 1, "Close waits for the question")
 	})
 }
+
+func TestAMemberRefusesTheOptionsOfOtherModes(t *testing.T) {
+	for _, o := range []*rocketstore.Options{{FS: memfs.New(), HoldDelayed: true}, {FS: memfs.New(), ReadOnly: true}} {
+		_, err := grouptest.Open(t.Context(), "", o, &agreeingGroup{})
+		require.ErrorIs(t, err, rocketstore.ErrOptions)
+		require.ErrorContains(t, err, "a member of a group cannot have ReadOnly or HoldDelayed")
+	}
+}

@@ -180,7 +180,7 @@ func TestWaitDurableOnAReplicaNeedsTheWholeBatch(t *testing.T) {
 	first := commitUnawaited(t, master, 15)
 	for _, limit := range []int64{0, assembly.NoDispatchLimit} {
 		disk := crashfs.New(memfs.New())
-		s := open(t, "", neverSyncing(disk))
+		s := open(t, "", forCopying(neverSyncing(disk)))
 		require.NoError(t, (*assembly.Store)(s).LimitDispatch(limit))
 		for at, end := master.Bounds(); at < end; _, at = s.Bounds() {
 			require.ErrorIs(t, s.WaitDurable(t.Context(), first), mappedfile.ErrOutOfRange, at)
@@ -194,7 +194,9 @@ func TestWaitDurableOnAReplicaNeedsTheWholeBatch(t *testing.T) {
 func TestWaitDurableInAGroupNeedsNoSync(t *testing.T) {
 	g := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}
 	var err error
-	g.machine, err = grouptest.Open(t.Context(), "", neverSyncing(memfs.New()), g)
+	o := neverSyncing(memfs.New())
+	o.HoldDelayed = false
+	g.machine, err = grouptest.Open(t.Context(), "", o, g)
 	require.NoError(t, err)
 	s := (*rocketstore.Store)(g.machine)
 	require.ErrorIs(t, s.WaitDurable(t.Context(), 0), mappedfile.ErrOutOfRange)
