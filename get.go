@@ -10,9 +10,9 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // GetStatus is the outcome of a Get. The names are those of the Java store.
@@ -236,7 +236,7 @@ func (s *Store) collect(q *consumequeue.Queue, req *GetRequest, res *GetResult, 
 		}
 		most -= n
 		more := false
-		err = mappedfile.Guard(recovery.CommitLogDir, func() (err error) {
+		err = mappedfile.Guard(derive.CommitLogDir, func() (err error) {
 			more, err = s.addRecords(q, req, res, units[:n])
 			return err
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Starting points that [Store.Tail] and [Store.Messages] accept instead of a queue offset.
@@ -140,6 +141,9 @@ func (s *Store) copyResult(k names.Queue, res *GetResult, copies []commitlog.Rec
 		}
 		if !whole { // another program has cut the file, and only a read that copies can tell what is left
 			e, found, err := s.core().CopyNext(s.core().Queues().Lookup(k.Topic, k.ID), at, at+1, &assembly.ReadAhead{})
+			if errors.Is(err, mappedfile.ErrOutOfRange) { // the next poll reports the gap
+				return copies, at, nil
+			}
 			if !found {
 				return copies, at + 1, err
 			}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -62,7 +63,7 @@ func (o *Options) resolveOldSizes() {
 // storeExists reports whether the store has a commit log or queues. Opening the store reports unreadable folders.
 func (o *Options) storeExists() (exists bool) {
 	_ = withDir(o.Store.FS, o.Dir, func(fsys mappedfile.FS) error {
-		for _, dir := range []string{recovery.CommitLogDir, recovery.QueueDir} {
+		for _, dir := range []string{derive.CommitLogDir, recovery.QueueDir} {
 			entries, _ := fsys.ReadDir(dir)
 			exists = exists || len(entries) > 0
 		}

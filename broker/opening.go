@@ -17,8 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // logOpening logs what recovery did and what the store holds that this broker does not serve. Recovery reports a
@@ -87,7 +87,7 @@ func (b *Broker) logUnreadFiles(fsys mappedfile.FS, uploads string) error {
 func (o *Options) namedEntries() func(name string) bool {
 	logDirs, _ := logdirs.List(o.Dir, o.Store.LogDirs, o.Store.ReadOnlyLogDirs) // the store is open, so it has found them
 	paths := slices.Concat(logDirs, []string{
-		filepath.Join(o.Dir, recovery.CommitLogDir), o.ConfigFile, o.ACLFile, o.TLS.CertFile, o.TLS.KeyFile, o.TLS.TrustFile,
+		filepath.Join(o.Dir, derive.CommitLogDir), o.ConfigFile, o.ACLFile, o.TLS.CertFile, o.TLS.KeyFile, o.TLS.TrustFile,
 		o.HAProtection.SecretFile, o.HAProtection.TLSDir,
 	})
 	var used []fs.FileInfo

@@ -5,9 +5,9 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // SetProperties reads the text of a RocketMQ .properties file into o, and returns the names of the properties that have no
@@ -16,7 +16,7 @@ import (
 // Settings that the text omits keep their values. An error names the property, its value and what is allowed.
 func (o *Options) SetProperties(text string) (unknown []string, err error) {
 	unknown, err = settings.Apply(settings.Broker(), o, supportedSettings(), text)
-	if dirs := o.Store.LogDirs; len(dirs) == 1 && filepath.Base(dirs[0]) == recovery.CommitLogDir {
+	if dirs := o.Store.LogDirs; len(dirs) == 1 && filepath.Base(dirs[0]) == derive.CommitLogDir {
 		switch home := filepath.Dir(dirs[0]); {
 		case o.Dir == "": // a later source may still set the store directory
 			o.Dir = home

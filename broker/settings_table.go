@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 type setting = properties.Setting[Options]
@@ -296,7 +296,7 @@ func defaultLogDir(o *Options) string {
 	if o.Dir == "" {
 		return ""
 	}
-	return filepath.Join(o.Dir, recovery.CommitLogDir)
+	return filepath.Join(o.Dir, derive.CommitLogDir)
 }
 
 // directories returns a setting of comma-separated paths. unset supplies the value to print for an empty list.

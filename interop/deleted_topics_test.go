@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 )
 
 // DELETED_TOPICS=DIR keeps the stores of the real brokers, for testdata/stores/deleted-topics.
@@ -109,7 +109,7 @@ func (d deletions) requireDeleted(want ...string) {
 	defer func() { require.NoError(d.t, s.Close(d.t.Context())) }()
 	var topics []string
 	for _, w := range s.Report().Warnings {
-		if w.Kind == recovery.KindDeletedTopic {
+		if w.Kind == kinds.DeletedTopic {
 			topics = append(topics, path.Base(w.File))
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -57,7 +58,7 @@ func continueAndReturn(t *testing.T, l line, name string) {
 		SegmentSize: shape.segment, QueueSegmentSize: shape.queue, IndexSlots: shape.indexSlots, IndexEntries: shape.indexKeys,
 	}
 	s, err := rocketstore.Open(dir, options)
-	if refused, ok := errors.AsType[*recovery.RefusedError](err); ok && refused.Kind == recovery.KindDamage {
+	if refused, ok := errors.AsType[*recovery.RefusedError](err); ok && refused.Kind == kinds.Damage {
 		options.Recovery.OnDamage = recovery.CutAndKeep
 		s, err = rocketstore.Open(dir, options)
 	}

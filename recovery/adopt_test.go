@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 )
 
 func TestAReadOnlyStoreQueuesTheRecordsAfterAnyDamage(t *testing.T) {
@@ -16,7 +18,7 @@ func TestAReadOnlyStoreQueuesTheRecordsAfterAnyDamage(t *testing.T) {
 			p := sixtyRecords(t, harm)
 			d, err := Plan(t.Context(), p, nil)
 			require.NoError(t, err)
-			require.Equal(t, KindDamage, d.Refused.Kind)
+			require.Equal(t, kinds.Damage, d.Refused.Kind)
 			require.NoError(t, Adopt(p, d))
 			u, err := p.Queues.Lookup("T", 0).Get(59)
 			require.NoError(t, err)

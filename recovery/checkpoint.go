@@ -23,9 +23,7 @@ import (
 
 // Names of the files in the root of a store.
 const (
-	CheckpointFile = derive.CheckpointFile
-	AbortFile      = layout.Abort
-	LockFile       = layout.Lock
+	LockFile = layout.Lock
 )
 
 // CheckpointSize is the length of the checkpoint file in bytes.
@@ -34,22 +32,26 @@ const CheckpointSize = 4096
 // The numbers of checkpoint bytes that RocketMQ 5.3 and 5.5 use.
 const checkpointFields, checkpointFields55 = 40, 48
 
-// Checkpoint is the content of the checkpoint file. Times are store times in milliseconds. The package comment has
-// the layout. AppendTo appends the 40 bytes of the fields before Dispatched. Min returns the store time up to which log and
-// queues are known to be durable, minus the dialect's margin.
-//
-// Its fields:
-//
-//	Physic, Logics, Index        int64
-//	MasterFlushed, ConfirmOffset int64
-//	// Dispatched is the physical offset from which RocketMQ 5.5 fills the queues after a crash, or 0. It counts only with Logics.
-//	Dispatched int64
-//
-// Its methods:
-//
-//	AppendTo(b []byte) []byte
-//	Min(d *dialect.Dialect) int64
-type Checkpoint = derive.Checkpoint
+// Checkpoint is the content of the checkpoint file. Times are store times in milliseconds. The package comment has the layout.
+type Checkpoint struct {
+	Physic, Logics, Index        int64
+	MasterFlushed, ConfirmOffset int64
+	// Dispatched is the physical offset from which RocketMQ 5.5 fills the queues after a crash, or 0. It counts only with Logics.
+	Dispatched int64
+}
+
+// AppendTo appends the 40 bytes of the fields before Dispatched to b.
+func (c Checkpoint) AppendTo(b []byte) []byte {
+	for _, v := range []int64{c.Physic, c.Logics, c.Index, c.MasterFlushed, c.ConfirmOffset} {
+		b = binary.BigEndian.AppendUint64(b, uint64(v))
+	}
+	return b
+}
+
+// Min returns the store time up to which log and queues are known to be durable, minus the dialect's margin.
+func (c Checkpoint) Min(d *dialect.Dialect) int64 {
+	return max(0, min(c.Physic, c.Logics)-d.CheckpointMargin)
+}
 
 // DecodeCheckpoint decodes the content of a checkpoint file.
 func DecodeCheckpoint(b []byte) (Checkpoint, error) {
@@ -67,20 +69,20 @@ func DecodeCheckpoint(b []byte) (Checkpoint, error) {
 // ReadCheckpoint reads the checkpoint of a store. A missing or short file yields the zero value; a short file also
 // sets damaged.
 func ReadCheckpoint(fsys mappedfile.FS) (c Checkpoint, damaged error, err error) {
-	b, err := safefile.ReadPrefix(fsys, CheckpointFile, checkpointFields55)
+	b, err := safefile.ReadPrefix(fsys, derive.CheckpointFile, checkpointFields55)
 	if b == nil || err != nil {
 		return Checkpoint{}, nil, err
 	}
 	c, damaged = DecodeCheckpoint(b)
 	if damaged != nil {
-		damaged = &mappedfile.CorruptError{File: CheckpointFile, Err: damaged}
+		damaged = &mappedfile.CorruptError{File: derive.CheckpointFile, Err: damaged}
 	}
 	return c, damaged, nil
 }
 
 // WriteCheckpoint writes the checkpoint in place and syncs it. Bytes after the known fields are preserved.
 func WriteCheckpoint(fsys mappedfile.FS, c Checkpoint, perm fs.FileMode) (err error) {
-	f, err := fsys.OpenFile(CheckpointFile, os.O_RDWR|os.O_CREATE, perm)
+	f, err := fsys.OpenFile(derive.CheckpointFile, os.O_RDWR|os.O_CREATE, perm)
 	if err != nil {
 		return err
 	}
@@ -111,20 +113,20 @@ func WriteCheckpoint(fsys mappedfile.FS, c Checkpoint, perm fs.FileMode) (err er
 
 // checkpointer returns what decides the checkpoints of the parts, which live feeds.
 func (p *Parts) checkpointer(live *Dispatcher) *derive.Checkpointer {
-	return &derive.Checkpointer{Log: p.Log, Index: p.Index, Tx: p.Tx, Dialect: p.Derive.Dialect, Live: live}
+	return &derive.Checkpointer{Log: p.Log, Index: p.Index, Tx: (*derive.Transactions)(p.Tx), Dialect: p.Derive.Dialect, Live: live}
 }
 
 // Aborted reports whether the abort file exists.
-func Aborted(fsys mappedfile.FS) (bool, error) { return safefile.Exists(fsys, AbortFile) }
+func Aborted(fsys mappedfile.FS) (bool, error) { return safefile.Exists(fsys, layout.Abort) }
 
 // MarkOpen durably creates the abort file. It must precede every other change to the store.
 func MarkOpen(fsys mappedfile.FS, d *dialect.Dialect, perm fs.FileMode) (err error) {
-	f, err := fsys.OpenFile(AbortFile, os.O_RDWR|os.O_CREATE, perm)
+	f, err := fsys.OpenFile(layout.Abort, os.O_RDWR|os.O_CREATE, perm)
 	if errors.Is(err, syscall.ENOSPC) {
-		if !derive.ReuseBackup(fsys, AbortFile) {
+		if !derive.ReuseBackup(fsys, layout.Abort) {
 			return fmt.Errorf(`%w; not even an empty file fits: see "df -i", and first remove one other file from that disk`, err)
 		}
-		f, err = fsys.OpenFile(AbortFile, os.O_RDWR, 0)
+		f, err = fsys.OpenFile(layout.Abort, os.O_RDWR, 0)
 	}
 	if err != nil {
 		return err
@@ -148,26 +150,11 @@ func MarkOpen(fsys mappedfile.FS, d *dialect.Dialect, perm fs.FileMode) (err err
 
 // MarkClosed durably removes the abort file. It is the last step of a clean stop.
 func MarkClosed(fsys mappedfile.FS) error {
-	if err := fsys.Remove(AbortFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := fsys.Remove(layout.Abort); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return fsys.SyncDir(".")
 }
-
-// Hint holds the positions that the store wrote into its marker at the last clean stop or checkpoint.
-//
-// Its fields:
-//
-//	LogEnd      int64       // where the log ended
-//	LastRecord  int64       // physical offset of the last record, -1 none
-//	Fingerprint uint64      // GapsFingerprint, xored with Fingerprint after a clean stop
-//	Dispatched  int64       // log and all derived structures were durable up to here
-//	RedoEnd     int64       // index after the last durable redo unit, or 0 if unknown
-//	Units       int64       // the sum of the queue offsets that the queues had reached at Dispatched, or 0 if unknown
-//	Saved       time.Time   // modification time of the marker; zero if unknown
-//	SameBoot    bool        // the system has not restarted since, so there was no power cut
-//	Index       *index.Mark // the durable part of the last index file, or nil
-type Hint = derive.Positions
 
 // Fingerprint hashes the first units of the queue files and the ends of queues, index and transactions. Equal
 // fingerprints mean that nothing was added or removed. It is stored in the marker and is not part of RocketMQ's

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -46,7 +48,7 @@ func TestCheckpointFile(t *testing.T) {
 	require.Zero(t, c)
 
 	want := recovery.Checkpoint{Physic: 1, Logics: 2, Index: 3, MasterFlushed: 4, ConfirmOffset: 5}
-	f, err := fsys.OpenFile(recovery.CheckpointFile, os.O_RDWR|os.O_CREATE, 0o640)
+	f, err := fsys.OpenFile(derive.CheckpointFile, os.O_RDWR|os.O_CREATE, 0o640)
 	require.NoError(t, err)
 	require.NoError(t, f.Truncate(recovery.CheckpointSize))
 	_, err = f.WriteAt([]byte("later"), 4000)
@@ -86,7 +88,7 @@ func TestAbortFile(t *testing.T) {
 		unclean, err := recovery.Aborted(fsys)
 		require.NoError(t, err)
 		require.True(t, unclean)
-		b, err := os.ReadFile(filepath.Join(dir, recovery.AbortFile))
+		b, err := os.ReadFile(filepath.Join(dir, layout.Abort))
 		require.NoError(t, err)
 		want := ""
 		if d.Name == "5.3" {

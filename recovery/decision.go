@@ -36,7 +36,7 @@ type Decision struct {
 	redoUnits     []redolog.Unit               // that the replay adds; only Plan collects them
 	lastHead      int64                        // physical offset of the last batch head that the walk saw, even past damage, or -1
 	batch         *unfinishedBatch             // ends the log and is cut, or nil
-	keep          Beyond                       // the cut bytes that go to lost+found
+	keep          pastEnd                      // the cut bytes that go to lost+found
 	keepIfRoom    bool                         // a full disk opens without that copy
 	mayBeSound    bool                         // but not if only their store times speak against the cut records
 	damaged       []damagedRange               // skipped damage

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -30,7 +31,7 @@ type Sink interface {
 // batch holds consecutive records with their units and keys.
 type batch struct {
 	records []commitlog.Record
-	derived []Derived
+	derived []derive.Derived
 }
 
 // batchSink is a sink that applies a batch faster than single records.
@@ -55,7 +56,7 @@ type Dispatcher struct {
 	sinks   []Sink
 	stages  []stage // the sinks, grouped
 	records [batchSize]commitlog.Record
-	derived [batchSize]Derived
+	derived [batchSize]derive.Derived
 	batch   batch // the current batch
 	singly  int64 // after a failed batch, records before this physical offset go one at a time
 	count   int64
@@ -67,7 +68,7 @@ type Dispatcher struct {
 	visibility gate
 	// progress is called periodically with the physical offset reached.
 	progress func(offset int64)
-	applied  func(r *commitlog.Record, x *Derived)
+	applied  func(r *commitlog.Record, x *derive.Derived)
 }
 
 // stage is either one batch sink, or consecutive plain sinks that all receive a record before the next record.
@@ -222,7 +223,7 @@ func (d *Dispatcher) OnProgress(f func(offset int64)) { d.progress = f }
 
 // OnApplied sets a function that CatchUp calls for each record that all sinks have applied. The arguments are valid
 // only during the call.
-func (d *Dispatcher) OnApplied(f func(r *commitlog.Record, x *Derived)) { d.applied = f }
+func (d *Dispatcher) OnApplied(f func(r *commitlog.Record, x *derive.Derived)) { d.applied = f }
 
 // Count returns the number of dispatched records.
 func (d *Dispatcher) Count() int64 { return d.count }
@@ -271,7 +272,7 @@ func (s *queueSink) Name() string   { return "consume queues" }
 func (s *queueSink) Durable() int64 { return s.durable }
 
 func (s *queueSink) Apply(r *commitlog.Record) error {
-	var x Derived
+	var x derive.Derived
 	s.derive.Derive(r, &x)
 	if !x.Queued {
 		return nil
@@ -311,7 +312,7 @@ func (s *queueSink) applyBatch(b *batch) error {
 }
 
 // hold writes a unit, or buffers it until the batch ends. own is false for a claim.
-func (s *queueSink) hold(p Placement, own bool) error {
+func (s *queueSink) hold(p derive.Placement, own bool) error {
 	slot := consumequeue.Slot(p.Topic, p.QueueID, recentQueues)
 	u := &s.recent[slot]
 	if u.Queue == nil || u.Queue.ID() != p.QueueID || u.Queue.Topic() != string(p.Topic) || u.Queue.Removed() {
@@ -333,7 +334,7 @@ func (s *queueSink) hold(p Placement, own bool) error {
 	return nil
 }
 
-func (s *queueSink) put(p Placement, own bool) error {
+func (s *queueSink) put(p derive.Placement, own bool) error {
 	q, err := s.find(p)
 	if q == nil {
 		return err
@@ -343,7 +344,7 @@ func (s *queueSink) put(p Placement, own bool) error {
 
 // find returns the queue of a placement, creating it if necessary. It returns nil for a record of a deleted topic, and with a
 // warning for an unsafe topic name.
-func (s *queueSink) find(p Placement) (*consumequeue.Queue, error) {
+func (s *queueSink) find(p derive.Placement) (*consumequeue.Queue, error) {
 	if s.ofDeletedTopic(&p) {
 		return nil, nil
 	}
@@ -352,13 +353,13 @@ func (s *queueSink) find(p Placement) (*consumequeue.Queue, error) {
 	}
 	q, err := s.table.Ensure(string(p.Topic), p.QueueID)
 	if errors.Is(err, consumequeue.ErrName) {
-		s.warn(Warning{Kind: KindUnsafeTopic, File: CommitLogDir, Offset: p.Unit.PhysicalOffset, Text: err.Error()})
+		s.warn(Warning{Kind: kinds.UnsafeTopic, File: derive.CommitLogDir, Offset: p.Unit.PhysicalOffset, Text: err.Error()})
 		return nil, nil
 	}
 	return q, err
 }
 
-func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
+func (s *queueSink) putIn(q *consumequeue.Queue, p derive.Placement, own bool) error {
 	if own {
 		if err := s.cutLaterClaims(q, p); err != nil {
 			return err
@@ -385,7 +386,7 @@ func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
 		return nil // its file was deleted
 	case p.QueueOffset >= end:
 		if skipsOffsets {
-			s.warn(Warning{Kind: KindHole, File: q.Dir(), Offset: end * consumequeue.UnitSize, Text: rangeWithVerb(
+			s.warn(Warning{Kind: kinds.Hole, File: q.Dir(), Offset: end * consumequeue.UnitSize, Text: rangeWithVerb(
 				"queue offset", end, p.QueueOffset-1, "has", "have") + " no record in the log"})
 			if s.skipped != nil {
 				s.skipped(Lost{Topic: q.Topic(), QueueID: q.ID(), From: end, To: p.QueueOffset - 1, NextReadable: p.QueueOffset})
@@ -400,10 +401,10 @@ func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
 	if s.derive.SameUnit(have, p.Unit, q, s.ext) {
 		return nil
 	}
-	w := Warning{Kind: KindWrongUnit, File: q.Dir(), Offset: p.QueueOffset * consumequeue.UnitSize}
+	w := Warning{Kind: kinds.WrongUnit, File: q.Dir(), Offset: p.QueueOffset * consumequeue.UnitSize}
 	ofEarlierRecord := have.PhysicalOffset < p.Unit.PhysicalOffset && have.Valid() && !have.IsFiller()
 	if ofEarlierRecord && s.belongs != nil && s.belongs(q, p.QueueOffset, have) {
-		w.Kind = KindOffsetTwice
+		w.Kind = kinds.OffsetTwice
 		w.Text = fmt.Sprintf("records at %d and %d both claim queue offset %d; the first keeps it", have.PhysicalOffset, p.Unit.PhysicalOffset, p.QueueOffset)
 		s.warn(w)
 		return nil
@@ -431,7 +432,7 @@ func describeDifference(have, want consumequeue.Unit) string {
 }
 
 // putInRun buffers a unit that continues its queue, up to long units. It flushes the buffer before writing any other unit.
-func (s *queueSink) putInRun(run *derive.UnitRun, p Placement, own bool, long int) error {
+func (s *queueSink) putInRun(run *derive.UnitRun, p derive.Placement, own bool, long int) error {
 	if s.ofDeletedTopic(&p) {
 		return nil
 	}

@@ -20,8 +20,10 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -76,7 +78,7 @@ func (f *feed) queueOffset(queue string) int64 {
 func (f *feed) record(t *testing.T) commitlog.Record {
 	r := commitlog.Record{Magic: commitlog.MagicV1, PhysicalOffset: f.at, StoreTimestamp: 1_700_000_000_000 + f.at, Body: make([]byte, f.rng.IntN(300))}
 	r.BodyCRC, r.BornHost, r.StoreHost = message.CRC(r.Body), host(t, "10.0.0.1:1"), host(t, "10.0.0.2:2")
-	topic := []string{"A", "A", "A", "B", "Topic", recovery.ScheduleTopic, "..", fmt.Sprint("many", f.rng.IntN(150))}[f.rng.IntN(8)]
+	topic := []string{"A", "A", "A", "B", "Topic", names.ScheduleTopic, "..", fmt.Sprint("many", f.rng.IntN(150))}[f.rng.IntN(8)]
 	r.Topic, r.QueueID = []byte(topic), f.rng.Int32N(3)
 	r.QueueOffset = f.queueOffset(fmt.Sprint(topic, r.QueueID))
 	p := []string{message.PropertyTags, fmt.Sprint("tag", f.rng.IntN(5))}
@@ -86,7 +88,7 @@ func (f *feed) record(t *testing.T) commitlog.Record {
 	case 1:
 		p = append(p, message.PropertyKeys, "one", message.PropertyUniqueKey, fmt.Sprint("unique", f.at))
 	}
-	if topic == recovery.ScheduleTopic {
+	if topic == names.ScheduleTopic {
 		p = append(p, message.PropertyDelay, strconv.Itoa(f.rng.IntN(20)))
 	}
 	switch f.rng.IntN(20) {
@@ -149,7 +151,7 @@ func newDerived(t *testing.T) *derived {
 	var err error
 	d.derive, err = recovery.NewDeriver(dialect.V49(), "")
 	require.NoError(t, err)
-	d.queues, err = consumequeue.OpenTable(d.fsys, "consumequeue", &consumequeue.Options{SegmentSize: 50 * consumequeue.UnitSize, MaxHole: recovery.MaxHole})
+	d.queues, err = consumequeue.OpenTable(d.fsys, "consumequeue", &consumequeue.Options{SegmentSize: 50 * consumequeue.UnitSize, MaxHole: derive.MaxFillerRun})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, d.queues.Abandon()) })
 	x, err := index.Open(d.fsys, "index", &index.Options{Slots: 50, Entries: 300})
@@ -215,7 +217,7 @@ func TestBatchesMakeWhatRecordsOneByOneMake(t *testing.T) {
 		live := recovery.NewDispatcher(f.log, d.derive, 0, d.queue, d.index)
 		defer live.Close()
 		var told, reached []int64
-		live.OnApplied(func(r *commitlog.Record, _ *recovery.Derived) { told = append(told, r.PhysicalOffset) })
+		live.OnApplied(func(r *commitlog.Record, _ *derive.Derived) { told = append(told, r.PhysicalOffset) })
 		live.OnProgress(func(offset int64) { reached = append(reached, offset) })
 		for _, most := range []int{1, 3, 70, 2000} {
 			for range 8 {
@@ -244,7 +246,7 @@ func TestOneRecordIsDispatchedAtOnce(t *testing.T) {
 	live := recovery.NewDispatcher(f.log, d.derive, 0, d.queue, d.index)
 	defer live.Close()
 	told := 0
-	live.OnApplied(func(_ *commitlog.Record, _ *recovery.Derived) { told++ })
+	live.OnApplied(func(_ *commitlog.Record, _ *derive.Derived) { told++ })
 	for i := range int64(5) {
 		at := f.at
 		f.putPlain(t, "T", i, "")
@@ -271,7 +273,7 @@ func (f *feed) dispatchOnFullDisks(t *testing.T, step int64) (failures int) {
 		live := recovery.NewDispatcher(f.log, d.derive, 0, d.queue, d.index)
 		defer live.Close()
 		var told []int64
-		live.OnApplied(func(r *commitlog.Record, _ *recovery.Derived) { told = append(told, r.PhysicalOffset) })
+		live.OnApplied(func(r *commitlog.Record, _ *derive.Derived) { told = append(told, r.PhysicalOffset) })
 		d.fsys.Limit(max(1, limit))
 		err := live.CatchUp(t.Context())
 		if err == nil {

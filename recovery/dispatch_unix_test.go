@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -29,7 +30,7 @@ func TestLogCutShortUnderADispatchIsAnError(t *testing.T) {
 		places, told := placesBefore(t, log, f.at), 0
 		sink := &eager{"sink", new([]string), func(*commitlog.Record) error { return nil }}
 		live := recovery.NewDispatcher(log, d.derive, 0, sink, d.queue, d.index)
-		live.OnApplied(func(r *commitlog.Record, _ *recovery.Derived) {
+		live.OnApplied(func(r *commitlog.Record, _ *derive.Derived) {
 			if r.PhysicalOffset == places[3] && during == "telling" {
 				cut()
 			}

@@ -12,75 +12,31 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Names of the directories of a store.
 const (
-	CommitLogDir  = derive.CommitLogDir
-	QueueDir      = derive.QueueDir
-	ExtensionDir  = derive.ExtensionDir
-	BatchQueueDir = derive.BatchQueueDir
-	IndexDir      = derive.IndexDir
-	StateTableDir = derive.StateTableDir
-	RedoLogDir    = derive.RedoLogDir
+	QueueDir = derive.QueueDir
+
+	IndexDir = derive.IndexDir
 )
 
-// Identity describes a store directory: the RocketMQ line that wrote it, its file sizes and its modes.
-//
-// Its fields:
-//
-//	Empty                              bool   // there is no store here
-//	Line                               string // "3.1", "4.9" or "5.3": the name of the dialect
-//	Why                                string // the evidence for Line
-//	Certain                            bool   // false if Line is only the default
-//	RocksDB                            bool   // the queues are a RocksDB database (5.2+)
-//	RocksDBConfig                      string // a RocksDB database of topics, groups or offsets (5.x), or ""
-//	BatchQueues                        bool   // there are batch queues (5.x)
-//	DLedger                            string // the folder of a DLedger log, or ""
-//	CommitLog, Queue, StateTable, Redo Size
-//	IndexSlots, IndexEntries           int32 // 0 if unknown
-//	IndexFile                          string
-//
-// Its methods:
-//
-//	Weigh(saved string, stateTable bool)
-type Identity = derive.Identity
-
-// Size holds the length of the files of one kind.
-//
-// Its fields:
-//
-//	Bytes int64
-//	File  string
-//	Alone bool // nothing confirms that length, so the file may have been cut short
-//
-// Its methods:
-//
-//	Allows(size int64) bool
-//	EndsBeforeLog(fsys mappedfile.FS) bool
-//	Or(saved int64) int64
-//	Start() int64
-type Size = derive.Size
-
-// Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's marker nor any
-// other file shows how the store keeps transactions.
-func Identify(fsys mappedfile.FS) (*Identity, error) { return derive.Identify(fsys) }
-
 // CheckWritable returns a [*RefusedError] if a store uses a format that this library only reads.
-func CheckWritable(id *Identity) error {
+func CheckWritable(id *derive.Identity) error {
 	convert := remedy.Textf(", which this library only reads; nothing was changed: make a plain store with %v", remedy.Run("convert", "--to", "NEW"))
 	const orMove = ", or move this folder away if the broker no longer uses it"
 	switch {
 	case id.DLedger != "":
-		return refuse(KindDLedger, id.DLedger, 0, "the log, or its newest part, is in DLedger format%v"+orMove, convert)
+		return refuse(kinds.DLedger, id.DLedger, 0, "the log, or its newest part, is in DLedger format%v"+orMove, convert)
 	case id.BatchQueues:
-		return &RefusedError{Kind: KindBatchQueue, File: BatchQueueDir, Text: "the store has batch queues, which are read but not written; open it read-only"}
+		return &RefusedError{Kind: kinds.BatchQueue, File: derive.BatchQueueDir, Text: "the store has batch queues, which are read but not written; open it read-only"}
 	case id.RocksDB: // even beside plain queues, because new messages would be missing from the database
-		return refuse(KindRocksDB, derive.QueueDatabase(id), 0, "the queues are in a RocksDB database%v", convert)
+		return refuse(kinds.RocksDB, derive.QueueDatabase(id), 0, "the queues are in a RocksDB database%v", convert)
 	case id.RocksDBConfig != "":
-		return refuse(KindRocksDBConfig, id.RocksDBConfig, 0, "topics, groups and offsets are in a RocksDB database%v"+orMove, convert)
+		return refuse(kinds.RocksDBConfig, id.RocksDBConfig, 0, "topics, groups and offsets are in a RocksDB database%v"+orMove, convert)
 	}
 	return nil
 }
@@ -89,7 +45,7 @@ func CheckWritable(id *Identity) error {
 // named checkpoint. Without this check the error would come halfway through recovery or at Close. files names
 // further paths that must be regular files. Symbolic links inside the store are followed, except for index files.
 func CheckPlaces(fsys mappedfile.FS, files ...string) error {
-	files = append(files, CheckpointFile, AbortFile, LockFile)
+	files = append(files, derive.CheckpointFile, layout.Abort, LockFile)
 	for _, dir := range []string{".", layout.Config, IndexDir} {
 		entries, err := fsys.ReadDir(dir)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -108,7 +64,7 @@ func CheckPlaces(fsys mappedfile.FS, files ...string) error {
 }
 
 func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []string) error {
-	folders := []string{CommitLogDir, QueueDir, IndexDir, layout.Config, path.Dir(StateTableDir), LostAndFound, derive.OwnLostAndFound}
+	folders := []string{derive.CommitLogDir, QueueDir, IndexDir, layout.Config, path.Dir(derive.StateTableDir), derive.LostAndFound, derive.OwnLostAndFound}
 	isFolder := slices.Contains(folders, name)
 	isFile := slices.Contains(files, strings.TrimSuffix(strings.TrimSuffix(name, ".bak"), ".tmp")) // config files have these siblings
 	dir, base := path.Split(name)

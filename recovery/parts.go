@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -24,9 +25,9 @@ type Parts struct {
 	Tx         *Transactions // nil: the store has no state table
 	Derive     *Deriver
 	Checkpoint Checkpoint
-	Damaged    error // what was wrong with the checkpoint, or nil
-	Unclean    bool  // the abort file was there
-	Hint       *Hint // nil: none
+	Damaged    error             // what was wrong with the checkpoint, or nil
+	Unclean    bool              // the abort file was there
+	Hint       *derive.Positions // nil: none
 	// SizeUnsure is true if the segment size comes from a single file, which may have been cut short.
 	SizeUnsure bool
 	// Progress is set by [github.com/rocketstore/rocketstore.Open], which has loaded the offsets already. Other callers leave
@@ -89,7 +90,7 @@ func gapsOf(log *commitlog.Log) []Gap {
 // placeOf returns the segment that holds a physical offset, and the position in that file.
 func (p *Parts) placeOf(physical int64) (file string, at int64) {
 	at = physical % p.Log.SegmentSize()
-	return path.Join(CommitLogDir, mappedfile.SegmentName(physical-at)), at
+	return path.Join(derive.CommitLogDir, mappedfile.SegmentName(physical-at)), at
 }
 
 // readSegment calls read with the name and the bytes of the segment that begins at start. A fault of the mapping becomes an error.

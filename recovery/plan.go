@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -169,12 +170,12 @@ func (p *planner) checkRepairs() error {
 		case err != nil && !errors.Is(err, mappedfile.ErrCorrupt):
 			return err
 		case sign != "":
-			p.d.warn(Warning{Kind: KindHalfRepaired, File: dir, Text: "the store is only partly repaired, and " + sign +
+			p.d.warn(Warning{Kind: kinds.HalfRepaired, File: dir, Text: "the store is only partly repaired, and " + sign +
 				" since; move this folder out of the store, and check the store again"})
 		case p.replay || p.opts.Foresee:
-			p.d.Refused = refuse(KindHalfRepaired, dir, 0, "the store is only partly repaired; nothing was changed: %v", remedy.Remedy{Action: remedy.FinishRepair})
+			p.d.Refused = refuse(kinds.HalfRepaired, dir, 0, "the store is only partly repaired; nothing was changed: %v", remedy.Remedy{Action: remedy.FinishRepair})
 		default:
-			p.d.warn(Warning{Kind: KindHalfRepaired, File: dir, Text: "the store is only partly repaired: " + remedy.Remedy{Action: remedy.FinishRepair}.TextFor(remedy.Store{})})
+			p.d.warn(Warning{Kind: kinds.HalfRepaired, File: dir, Text: "the store is only partly repaired: " + remedy.Remedy{Action: remedy.FinishRepair}.TextFor(remedy.Store{})})
 		}
 	}
 	return nil
@@ -194,6 +195,6 @@ func (p *planner) warnOfNotices() {
 		}
 	}
 	if p.Damaged != nil {
-		p.d.warn(Warning{Kind: KindCheckpoint, File: CheckpointFile, Text: p.Damaged.Error()})
+		p.d.warn(Warning{Kind: kinds.Checkpoint, File: derive.CheckpointFile, Text: p.Damaged.Error()})
 	}
 }

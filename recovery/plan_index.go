@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -54,7 +56,7 @@ func (p *indexPlanner) planIndex() {
 	}
 	p.d.indexFrom = max(from, p.d.LogStart)
 	if !p.Unclean && p.w.lastKeyed >= 0 {
-		p.d.warn(Warning{Kind: KindIndexRebuilt, File: IndexDir, From: p.d.indexFrom, To: p.d.LogEnd, Text: "index rebuilt from the log: " + why})
+		p.d.warn(Warning{Kind: kinds.IndexRebuilt, File: IndexDir, From: p.d.indexFrom, To: p.d.LogEnd, Text: "index rebuilt from the log: " + why})
 	}
 }
 
@@ -239,7 +241,7 @@ func (p *indexPlanner) firstKeyed(from, to int64) int64 {
 	defer reader.Close()
 	reader.TrustCRC = true
 	found := int64(-1)
-	_ = mappedfile.Guard(CommitLogDir, func() error {
+	_ = mappedfile.Guard(derive.CommitLogDir, func() error {
 		for found < 0 && reader.Offset() < to {
 			r, err := reader.Next()
 			if r == nil || r.PhysicalOffset >= to {

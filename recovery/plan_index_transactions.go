@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -20,12 +21,10 @@ import (
 )
 
 // Transactions holds the transaction files of 3.1: the state table and the redo log from which it is rebuilt.
-//
-// Its fields:
-//
-//	States *txstate.Table
-//	Redo   *redolog.Log
-type Transactions = derive.Transactions
+type Transactions struct {
+	States *txstate.Table
+	Redo   *redolog.Log
+}
 
 // planTransactions decides where the redo log is cut and whether the state table is rebuilt.
 func (p *indexPlanner) planTransactions() error {
@@ -43,7 +42,7 @@ func (p *indexPlanner) planTransactions() error {
 		if c.good < end {
 			text = rangeWithVerb("unit", c.good, end-1, "is", "are") + " cut and rebuilt from the log"
 		}
-		p.d.warn(Warning{Kind: KindStaleRedo, File: redolog.Dir, Offset: c.good * redolog.UnitSize, Text: text})
+		p.d.warn(Warning{Kind: kinds.StaleRedo, File: redolog.Dir, Offset: c.good * redolog.UnitSize, Text: text})
 	}
 	if p.Unclean || stale {
 		p.d.rebuildStates = true
@@ -52,14 +51,14 @@ func (p *indexPlanner) planTransactions() error {
 	why, err := p.stateTableMismatch()
 	if why != "" {
 		p.d.rebuildStates = true
-		p.d.warn(Warning{Kind: KindStateTable, File: txstate.Dir, Text: why})
+		p.d.warn(Warning{Kind: kinds.StateTable, File: txstate.Dir, Text: why})
 	}
 	return err
 }
 
 // warnOfLostPrepared reports the open transactions whose messages lie in damage that is skipped or cut. No queue lists them.
 func (p *indexPlanner) warnOfLostPrepared() {
-	cut := slices.ContainsFunc(p.d.Warnings, func(w Warning) bool { return w.Kind == KindCut })
+	cut := slices.ContainsFunc(p.d.Warnings, func(w Warning) bool { return w.Kind == kinds.Cut })
 	if !cut && len(p.d.damaged) == 0 {
 		return
 	}
@@ -70,7 +69,7 @@ func (p *indexPlanner) warnOfLostPrepared() {
 		}
 		if isCut := cut && e.CommitOffset >= p.w.end; isCut || p.d.inDamage(e.CommitOffset) {
 			p.d.warn(Warning{
-				Kind: KindLost, File: txstate.Dir, Offset: e.Number * txstate.RecordSize, From: e.CommitOffset, To: e.CommitOffset + int64(e.Size),
+				Kind: kinds.Lost, File: txstate.Dir, Offset: e.Number * txstate.RecordSize, From: e.CommitOffset, To: e.CommitOffset + int64(e.Size),
 				Text: fmt.Sprintf("the prepared message at %d, whose transaction was open", e.CommitOffset),
 			})
 		}
@@ -297,7 +296,7 @@ func (p *indexPlanner) warnOfOtherEngine() {
 	if open := p.openPrepared(); len(open) > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(open)))
 		file, at := p.placeOf(first)
-		p.d.warn(Warning{Kind: KindOtherEngine, File: file, Offset: at, Text: fmt.Sprintf(
+		p.d.warn(Warning{Kind: kinds.OtherEngine, File: file, Offset: at, Text: fmt.Sprintf(
 			"the log has %s of a state table, but this store uses half messages and never asks their producers; %s lists them",
 			countOf(int64(len(open)), "open transaction", "open transactions"), remedy.Run("pending").TextFor(remedy.Store{}))})
 	}
@@ -328,7 +327,7 @@ func (p *indexPlanner) warnOfHalves() {
 		return
 	}
 	if open := sp.last + 1 - max(sp.first, p.Derive.ReadTo[names.HalfTopic][0]); open > 0 {
-		p.d.warn(Warning{Kind: KindOtherEngine, File: path.Join(QueueDir, names.HalfTopic), Text: fmt.Sprintf(
+		p.d.warn(Warning{Kind: kinds.OtherEngine, File: path.Join(QueueDir, names.HalfTopic), Text: fmt.Sprintf(
 			"%s may be open, but this store uses a state table and never asks their producers; %s lists the open ones",
 			countOf(open, "half message", "half messages"), remedy.Run("pending").TextFor(remedy.Store{}))})
 	}

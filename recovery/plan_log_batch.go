@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -57,7 +58,7 @@ func (p *Parts) unfinishedAt(head, end, lastTime int64) (*unfinishedBatch, error
 	defer reader.Close()
 	reader.TrustCRC = true
 	b := &unfinishedBatch{}
-	err := mappedfile.Guard(CommitLogDir, func() error {
+	err := mappedfile.Guard(derive.CommitLogDir, func() error {
 		r, err := reader.Next()
 		if r == nil || r.StoreTimestamp != lastTime {
 			return err
@@ -148,7 +149,7 @@ func (p *logPlanner) planBatchCut(kept *walk) error {
 	p.d.keep.Bytes += b.End - b.Start
 	file, at := p.placeOf(b.Start)
 	p.d.warn(Warning{
-		Kind: KindUnfinishedBatch, File: file, Offset: at, From: b.Start, To: end, Text: text,
+		Kind: kinds.UnfinishedBatch, File: file, Offset: at, From: b.Start, To: end, Text: text,
 	})
 	return nil
 }

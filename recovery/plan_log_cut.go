@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -85,7 +86,7 @@ func (p *logPlanner) planCutOfState(ctx context.Context) (err error) {
 	}
 	texts, stale, err := lost.TakenBack(ctx)
 	for _, text := range texts {
-		d.warn(Warning{Kind: KindTakenBack, File: CommitLogDir, Text: text})
+		d.warn(Warning{Kind: kinds.TakenBack, File: derive.CommitLogDir, Text: text})
 	}
 	d.staleCatalog = stale
 	return err
@@ -108,7 +109,7 @@ func (p *logPlanner) planCut(ctx context.Context, req cut.Request) (err error) {
 		err = p.d.cutPlan.Archives(true, func(cut.Archive, *compactlog.Log) error { return nil })
 	}
 	for _, text := range p.d.cutPlan.Gone {
-		p.d.warn(Warning{Kind: KindGone, File: CommitLogDir, From: req.At, To: req.End, Text: "the cut loses " + text})
+		p.d.warn(Warning{Kind: kinds.Gone, File: derive.CommitLogDir, From: req.At, To: req.End, Text: "the cut loses " + text})
 	}
 	return err
 }

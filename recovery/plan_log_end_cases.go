@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
@@ -23,7 +24,7 @@ func (p *logPlanner) planCase(c endCase, o *observations) {
 		p.refuseDamage(o)
 	case startedAnew:
 		p.d.dropDerived = true
-		p.d.warn(Warning{Kind: KindEmptyLog, File: o.witness, Text: "the log is empty: all queues and the index are dropped, as asked"})
+		p.d.warn(Warning{Kind: kinds.EmptyLog, File: o.witness, Text: "the log is empty: all queues and the index are dropped, as asked"})
 	case cutFromStart:
 		p.cutsAll = true // see reportMissing and keepPlaceOfDamage
 	case refusedEmpty:
@@ -48,7 +49,7 @@ func (p *logPlanner) planCase(c endCase, o *observations) {
 func (p *logPlanner) planTornTail(o *observations) {
 	c := o.damage
 	p.d.warn(Warning{
-		Kind: KindTornTail, File: c.File, Offset: c.Offset, From: p.w.end, To: p.w.end + p.d.CutBytes,
+		Kind: kinds.TornTail, File: c.File, Offset: c.Offset, From: p.w.end, To: p.w.end + p.d.CutBytes,
 		Text: fmt.Sprintf("the log ends here: %v; %d bytes cut", c.Err, p.d.CutBytes),
 	})
 }
@@ -57,7 +58,7 @@ func (p *logPlanner) planLostPages(o *observations) {
 	c, b := o.damage, p.w.beyond
 	p.d.keep = b
 	p.d.warn(Warning{
-		Kind: KindLostPages, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
+		Kind: kinds.LostPages, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
 		Text: fmt.Sprintf("the log ends here: %v; the power cut came before it was on the disk. %d records of %d bytes after it, at %d to %d, "+
 			"were not known to be durable either; they are cut and kept in %s", c.Err, b.Records, b.Bytes, b.First, b.Last, derive.KeepDir(p.FS)),
 	})
@@ -66,7 +67,7 @@ func (p *logPlanner) planLostPages(o *observations) {
 func (p *logPlanner) planCutByChoice(o *observations) {
 	p.d.keep = p.w.beyond
 	p.d.warn(Warning{
-		Kind: KindCut, File: o.damage.File, Offset: o.damage.Offset, From: p.w.end, To: p.w.beyond.End,
+		Kind: kinds.Cut, File: o.damage.File, Offset: o.damage.Offset, From: p.w.end, To: p.w.beyond.End,
 		Text: p.damageText(o) + "; cut as requested and kept in " + derive.KeepDir(p.FS),
 	})
 }
@@ -80,7 +81,7 @@ func (p *logPlanner) refuseDamage(o *observations) {
 	if o.unwrittenSector && o.unsynced {
 		what += "; if the volume was lost and attached again without a restart of the system, these are writes that it lost, and cut-and-keep is right"
 	}
-	p.d.Refused = refuse(KindDamage, o.damage.File, o.damage.Offset, "%s; nothing was changed: %v, or restore the bytes", what, choices)
+	p.d.Refused = refuse(kinds.Damage, o.damage.File, o.damage.Offset, "%s; nothing was changed: %v, or restore the bytes", what, choices)
 	p.d.Refused.Err = o.damage
 }
 
@@ -92,7 +93,7 @@ func (p *logPlanner) damageText(o *observations) string {
 
 func (p *logPlanner) refuseEmpty(o *observations) {
 	hint := derive.MisplacedLogHint(p.FS, derive.OpenWithLogDirs, remedy.Textf("; if it lies in another directory, name that with %v", remedy.LogDirs))
-	p.d.Refused = refuse(KindEmptyLog, CommitLogDir, 0,
+	p.d.Refused = refuse(kinds.EmptyLog, derive.CommitLogDir, 0,
 		"no record in the log, but %s shows that it had some; nothing was changed: the log is missing, so bring it back%v; "+
 			"or move the directory aside and restore a backup; or %v to go on without its messages", o.witness, hint, remedy.Reopen{StartAnew: true})
 }
@@ -111,7 +112,7 @@ func (p *logPlanner) planDamagedLastRecord() {
 	}
 	p.d.keep, p.d.keepIfRoom = p.w.beyond, true
 	for i, w := range p.d.Warnings {
-		if w.Kind == KindTornTail {
+		if w.Kind == kinds.TornTail {
 			p.d.Warnings[i].Text += keptIn(p.FS)
 		}
 	}
@@ -134,7 +135,7 @@ func (p *logPlanner) refuseMissing(o *observations) {
 		choice.Size, choice.Bytes = "SegmentSize", derive.GuessSize(last.Start, last.Length, derive.DefaultLogSize, 1)
 		guess = fmt.Sprintf(" (a guess, because this one file of %d bytes does not show the broker's size)", last.Length)
 	}
-	p.d.Refused = refuse(KindMissing, last.Name, max(0, p.w.end-last.Start),
+	p.d.Refused = refuse(kinds.Missing, last.Name, max(0, p.w.end-last.Start),
 		"the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
 			"name these directories with %v; or %v to continue without these messages%s", p.w.end, o.whyLonger, p.queues.missingText(), remedy.LogDirs, choice, guess)
 }
@@ -143,7 +144,7 @@ func (p *logPlanner) refuseMissing(o *observations) {
 func (p *logPlanner) warnOfSkipped() {
 	for _, h := range p.w.damaged {
 		p.d.warn(Warning{
-			Kind: KindSkipped, File: h.why.File, Offset: h.why.Offset, From: h.from, To: h.to,
+			Kind: kinds.Skipped, File: h.why.File, Offset: h.why.Offset, From: h.from, To: h.to,
 			Text: fmt.Sprintf("%v; %d bytes are skipped as requested and kept in %s", h.why.Err, h.to-h.from, derive.KeepDir(p.FS)),
 		})
 	}
@@ -163,5 +164,5 @@ func (p *logPlanner) warnOfStale(o *observations) {
 	if w.olderOnly {
 		text += ", unless the clock has gone back; they are cut" + keptIn(p.FS)
 	}
-	p.d.warn(Warning{Kind: KindStaleRecords, File: file, From: w.end, To: w.beyond.End, Text: text})
+	p.d.warn(Warning{Kind: kinds.StaleRecords, File: file, From: w.end, To: w.beyond.End, Text: text})
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -108,8 +110,8 @@ func sixtyRecords(t *testing.T, harm func(log []byte)) *Parts {
 	log = append(log, make([]byte, segmentSize-len(log))...)
 	harm(log)
 	fsys := memfs.New()
-	require.NoError(t, fsys.MkdirAll(CommitLogDir, dirPerm))
-	require.NoError(t, fsys.WriteFile(CommitLogDir+"/"+mappedfile.SegmentName(0), log))
+	require.NoError(t, fsys.MkdirAll(derive.CommitLogDir, dirPerm))
+	require.NoError(t, fsys.WriteFile(derive.CommitLogDir+"/"+mappedfile.SegmentName(0), log))
 	p := &Parts{FS: fsys, Unclean: true}
 	t.Cleanup(func() { _ = p.Close() })
 	var err error
@@ -123,7 +125,7 @@ func sixtyRecords(t *testing.T, harm func(log []byte)) *Parts {
 }
 
 func TestTheExampleOfTheLogsEnd(t *testing.T) {
-	planAfter := func(positions Hint) *Decision {
+	planAfter := func(positions derive.Positions) *Decision {
 		p := sixtyRecords(t, func(log []byte) { clear(log[4096:8192]) })
 		positions.LogEnd, positions.LastRecord = -1, -1
 		p.Hint = &positions
@@ -131,10 +133,10 @@ func TestTheExampleOfTheLogsEnd(t *testing.T) {
 		require.NoError(t, err)
 		return d
 	}
-	d := planAfter(Hint{Dispatched: 4000})
+	d := planAfter(derive.Positions{Dispatched: 4000})
 	require.Nil(t, d.Refused)
-	require.Equal(t, KindLostPages, d.Warnings[0].Kind)
+	require.Equal(t, kinds.LostPages, d.Warnings[0].Kind)
 	require.Equal(t, []int64{4000, 19, 8200, 12_000}, []int64{d.LogEnd, d.keep.Records, d.keep.First, d.keep.End})
-	require.Equal(t, KindDamage, planAfter(Hint{Dispatched: 12_000}).Refused.Kind)
-	require.Equal(t, KindDamage, planAfter(Hint{Dispatched: 4000, SameBoot: true}).Refused.Kind)
+	require.Equal(t, kinds.Damage, planAfter(derive.Positions{Dispatched: 12_000}).Refused.Kind)
+	require.Equal(t, kinds.Damage, planAfter(derive.Positions{Dispatched: 4000, SameBoot: true}).Refused.Kind)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -31,7 +32,7 @@ func (p *logPlanner) witnessOfRecords() string {
 		}
 	}
 	log := lostlog.Log{HasSegments: len(p.Log.Queue().Segments()) > 0, Start: p.d.LogStart}
-	if witness := log.Witness(p.FS, p.Checkpoint); witness != "" || p.Index == nil {
+	if witness := log.Witness(p.FS, p.Checkpoint.Physic); witness != "" || p.Index == nil {
 		return witness
 	}
 	for _, f := range p.Index.Files() {
@@ -115,7 +116,7 @@ func (p *logPlanner) queuesBehind() bool {
 
 // partOfLog returns the refusal of a store that has only part of its log.
 func partOfLog(format string, args ...any) *RefusedError {
-	return refuse(KindPartOfLog, CommitLogDir, 0, "%s; nothing was changed: name the other directories of the log with %v, restore the files, "+
+	return refuse(kinds.PartOfLog, derive.CommitLogDir, 0, "%s; nothing was changed: name the other directories of the log with %v, restore the files, "+
 		"or %v to continue without them; reading still works", fmt.Sprintf(format, args...), remedy.LogDirs, remedy.Reopen{OnDamage: "skip"})
 }
 
@@ -147,11 +148,11 @@ func (p *logPlanner) refuseSeveralGaps(gapsWithUnits int) {
 // refuseRenamedSegment names a file such as NAME.bak that may hold what the log lacks. At the end of the log OnDamage does not
 // override this, because new records would take the offsets of that file.
 func (p *logPlanner) refuseRenamedSegment() {
-	kind := KindPartOfLog
+	kind := kinds.PartOfLog
 	if p.d.Refused != nil {
 		kind = p.d.Refused.Kind
 	}
-	if kind != KindPartOfLog && kind != KindMissing && kind != KindEmptyLog {
+	if kind != kinds.PartOfLog && kind != kinds.Missing && kind != kinds.EmptyLog {
 		return
 	}
 	for _, n := range p.Log.Queue().Notices() {
@@ -182,9 +183,9 @@ func (p *logPlanner) refuseUnnamedFolders() error {
 		}
 	}
 	if len(folders) > 0 {
-		p.d.Refused = refuse(KindPartOfLog, folders[0], 0,
+		p.d.Refused = refuse(kinds.PartOfLog, folders[0], 0,
 			"this folder holds further files of the log; nothing was changed: %v to use them all, "+
-				"or move the folder away if it belongs to another log", remedy.Reopen{LogFolders: append([]string{CommitLogDir}, folders...)})
+				"or move the folder away if it belongs to another log", remedy.Reopen{LogFolders: append([]string{derive.CommitLogDir}, folders...)})
 	}
 	return nil
 }

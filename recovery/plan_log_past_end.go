@@ -9,12 +9,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Beyond describes what follows the last readable record of the log.
-type Beyond struct {
+// pastEnd describes what follows the last readable record of the log.
+type pastEnd struct {
 	Records, Bytes int64 // whole records that are not left over from an earlier cut
 	First, Last    int64 // their physical offsets
 	Stale          int64 // records left over from an earlier cut
@@ -26,7 +27,7 @@ type Beyond struct {
 // an earlier record has its queue offset, or if it is older than the last good record. That second test fails when the clock
 // has gone back, so it is left out in the part of the log that we wrote, and from a record on that continues a damaged one.
 func (w *walk) scanPastEnd(ctx context.Context, rest []mappedfile.SegmentInfo) error {
-	w.beyond, w.misnamed, w.olderOnly = Beyond{First: -1, Last: -1, End: w.end}, nil, false
+	w.beyond, w.misnamed, w.olderOnly = pastEnd{First: -1, Last: -1, End: w.end}, nil, false
 	w.afterDamaged, w.continued = -1, false
 	if h, err := w.log.Peek(w.end); err == nil { // after a cut, the new end falls somewhere inside an old record
 		w.afterDamaged = w.end + int64(h.Size)
@@ -79,7 +80,7 @@ func (w *walk) scanRest(start, offset int64) error {
 func (w *walk) trackMisnamed(file string, b []byte, start, end int64) {
 	if r, err := commitlog.Decode(b); err == nil && r.PhysicalOffset != start {
 		text := "by its first record, this file may be the segment " + mappedfile.SegmentName(r.PhysicalOffset)
-		w.misnamed = append(w.misnamed, Warning{Kind: KindStaleRecords, File: file, From: start, To: end, Text: text})
+		w.misnamed = append(w.misnamed, Warning{Kind: kinds.StaleRecords, File: file, From: start, To: end, Text: text})
 	}
 }
 
@@ -107,7 +108,7 @@ func (p *logPlanner) keepOlder() {
 // countPastEnd counts a record past the end as good or stale.
 func (w *walk) countPastEnd(r *commitlog.Record) {
 	repeats := false
-	_ = w.derive.Units(r, func(p Placement) error {
+	_ = w.derive.Units(r, func(p derive.Placement) error {
 		if w.repeatsOffset(p) {
 			repeats = repeats || derive.IsOwn(r, string(p.Topic), p.QueueID) // a claim may be false
 		}
@@ -139,7 +140,7 @@ func (w *walk) countPastEnd(r *commitlog.Record) {
 
 // repeatsOffset reports whether a record before the end has the queue offset of p. For a queue without walked records, its
 // units decide.
-func (w *walk) repeatsOffset(p Placement) bool {
+func (w *walk) repeatsOffset(p derive.Placement) bool {
 	if sp := w.queues[names.Queue{Topic: string(p.Topic), ID: p.QueueID}]; sp != nil {
 		return p.QueueOffset <= sp.last
 	}
@@ -226,7 +227,7 @@ func (p *logPlanner) warnOfHidden() {
 		}
 		at := h.blank % p.Log.SegmentSize()
 		p.d.warn(Warning{
-			Kind: KindHidden, File: h.file, Offset: at, From: h.blank, To: h.blank - at + p.Log.SegmentSize(),
+			Kind: kinds.Hidden, File: h.file, Offset: at, From: h.blank, To: h.blank - at + p.Log.SegmentSize(),
 			Text: fmt.Sprintf("%d whole records follow the blank at %d, which ends this file; they stay there and enter no queue", h.Records, h.blank),
 		})
 	}
@@ -252,7 +253,7 @@ func (p *logPlanner) warnOfZeros() {
 		text = fmt.Sprintf("%d records at %d to %d have", len(p.w.zeroed), first, last)
 	}
 	p.d.warn(Warning{
-		Kind: KindZeros, File: file, Offset: at, From: first, To: last,
+		Kind: kinds.Zeros, File: file, Offset: at, From: first, To: last,
 		Text: text + " zero bytes in the properties, where no checksum covers them; a power cut does not explain the zeros, so they are kept",
 	})
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -67,7 +69,7 @@ func TestAClockThatWentBackDoesNotMakeRecordsStale(t *testing.T) {
 			_, err := startWith(t, fsys, recovery.Refuse)
 			var refused *recovery.RefusedError
 			require.ErrorAs(t, err, &refused)
-			require.Equal(t, recovery.KindDamage, refused.Kind)
+			require.Equal(t, kinds.Damage, refused.Kind)
 			require.Equal(t, damaged, refused.Offset)
 			require.Contains(t, refused.Text, "7 good records")
 
@@ -83,12 +85,12 @@ func TestRecordsThatMayBeLeftOverAreNotCutWithoutACopy(t *testing.T) {
 	fsys, log, damaged := clockWentBack(t, inMagic)
 	require.NoError(t, fsys.Remove(layout.Marker))
 	full := crashfs.New(crashfs.New(fsys).Image(1))
-	full.Fail(crashfs.OpMkdir, recovery.LostAndFound, syscall.ENOSPC)
+	full.Fail(crashfs.OpMkdir, derive.LostAndFound, syscall.ENOSPC)
 
 	_, s := startSession(t, fsys)
 	require.Equal(t, damaged, s.Report().LogEnd)
-	require.Equal(t, log[damaged:], contentOf(t, fsys, fmt.Sprintf("%s/%s.%d", recovery.LostAndFound, firstSegment, damaged)))
-	require.Contains(t, fmt.Sprint(s.Report().Warnings), "kept in "+recovery.LostAndFound)
+	require.Equal(t, log[damaged:], contentOf(t, fsys, fmt.Sprintf("%s/%s.%d", derive.LostAndFound, firstSegment, damaged)))
+	require.Contains(t, fmt.Sprint(s.Report().Warnings), "kept in "+derive.LostAndFound)
 
 	_, err := startWith(t, full, recovery.Refuse)
 	require.ErrorIs(t, err, syscall.ENOSPC)

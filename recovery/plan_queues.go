@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -62,7 +63,7 @@ func (p *queuePlanner) planQueues() error {
 			stale = l.From // reportMissing covers the rest
 		}
 		if pl.end < stale {
-			p.d.warn(Warning{Kind: KindStaleUnits, File: q.Dir(), From: pl.end, To: stale, Text: rangeWithVerb(
+			p.d.warn(Warning{Kind: kinds.StaleUnits, File: q.Dir(), From: pl.end, To: stale, Text: rangeWithVerb(
 				"unit", pl.end, stale-1, "fits", "fit") + " no record of the log; cut"})
 		}
 		if sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]; sp != nil {
@@ -135,7 +136,7 @@ func (p *queuePlanner) checkQueueFolders() {
 	for _, k := range p.w.sortedQueues() {
 		for _, name := range []string{path.Join(QueueDir, k.Topic), path.Join(QueueDir, k.String())} {
 			if taken[name] && p.Queues.Lookup(k.Topic, k.ID) == nil {
-				p.d.Refused = &RefusedError{Kind: KindPlaceTaken, File: name, Text: fmt.Sprintf(
+				p.d.Refused = &RefusedError{Kind: kinds.PlaceTaken, File: name, Text: fmt.Sprintf(
 					"not a folder, but queue %v needs this name for its messages; nothing was changed: move it away", k)}
 				return
 			}
@@ -151,7 +152,7 @@ func (p *queuePlanner) queueEnd(q *consumequeue.Queue, found int64) (int64, erro
 		return p.goodEnd(q, found)
 	}
 	if found <= sp.last && !p.Unclean {
-		p.d.warn(Warning{Kind: KindQueueBehind, File: q.Dir(), Text: fmt.Sprintf(
+		p.d.warn(Warning{Kind: kinds.QueueBehind, File: q.Dir(), Text: fmt.Sprintf(
 			"the queue ends at %d, the log has records up to %d; the missing units are rebuilt", found, sp.last)})
 	}
 	first, _ := q.Bounds()
@@ -167,7 +168,7 @@ func (p *queuePlanner) queueEnd(q *consumequeue.Queue, found int64) (int64, erro
 func (p *queuePlanner) planRebuild(pl *queuePlan, sp *span, found int64) error {
 	q := pl.queue
 	warn := func(format string, args ...any) {
-		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(format, args...)})
+		p.d.warn(Warning{Kind: kinds.QueueFileGone, File: q.Dir(), Text: fmt.Sprintf(format, args...)})
 	}
 	first, _ := q.Bounds()
 	from, to := p.gapBetweenFiles(q)
@@ -250,8 +251,8 @@ func (p *queuePlanner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 // warnOfGuessedLevels warns about each level whose missing units get guessed delivery times.
 func (p *queuePlanner) warnOfGuessedLevels() {
 	for _, k := range p.w.sortedQueues() {
-		if k.Topic == ScheduleTopic && p.Derive.GuessesLevel(k.ID) && p.isBehind(k) {
-			p.d.warn(Warning{Kind: KindDelayLevels, File: path.Join(QueueDir, k.String()), Text: p.Derive.GuessText(k.ID)})
+		if k.Topic == names.ScheduleTopic && p.Derive.GuessesLevel(k.ID) && p.isBehind(k) {
+			p.d.warn(Warning{Kind: kinds.DelayLevels, File: path.Join(QueueDir, k.String()), Text: p.Derive.GuessText(k.ID)})
 		}
 	}
 }
@@ -267,7 +268,7 @@ func (p *queuePlanner) isBehind(k names.Queue) bool {
 }
 
 // offsetTaken reports whether a record before end already has the queue offset of pl.
-func (p *queuePlanner) offsetTaken(pl Placement, end int64) bool {
+func (p *queuePlanner) offsetTaken(pl derive.Placement, end int64) bool {
 	q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
 	if q == nil {
 		return false
@@ -288,7 +289,7 @@ func (p *queuePlanner) trackAddedUnits() {
 		if q == nil {
 			p.d.addedUnits = append(p.d.addedUnits, Change{dir, fmt.Sprintf("created with units up to %d", sp.last)})
 			if !p.Unclean {
-				p.d.warn(Warning{Kind: KindQueueGone, File: dir, Text: "the queue is missing; rebuilt from the log"})
+				p.d.warn(Warning{Kind: kinds.QueueGone, File: dir, Text: "the queue is missing; rebuilt from the log"})
 			}
 			continue
 		}
@@ -301,7 +302,7 @@ func (p *queuePlanner) trackAddedUnits() {
 // warnOfEnds reports a damaged file of ends.
 func (p *queuePlanner) warnOfEnds() {
 	if damage := p.queueEnds().Damage(); damage != nil {
-		p.d.warn(Warning{Kind: KindIdleQueues, File: layout.Ends, Text: damage.Error() + "; queues without files restart at 0"})
+		p.d.warn(Warning{Kind: kinds.IdleQueues, File: layout.Ends, Text: damage.Error() + "; queues without files restart at 0"})
 	}
 }
 
@@ -310,7 +311,7 @@ func (p *queuePlanner) warnOfEnds() {
 func (p *queuePlanner) predictWarnings() {
 	for _, k := range p.w.sortedQueues() {
 		if err := consumequeue.CheckName(k.Topic, k.ID); err != nil {
-			p.d.warn(Warning{Kind: KindUnsafeTopic, File: CommitLogDir, Offset: p.w.queues[k].firstPhysical, Text: err.Error()})
+			p.d.warn(Warning{Kind: kinds.UnsafeTopic, File: derive.CommitLogDir, Offset: p.w.queues[k].firstPhysical, Text: err.Error()})
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 )
 
 // planDanglingUnits finds the units in the middle of a queue whose records were overwritten.
@@ -26,7 +27,7 @@ func (p *queuePlanner) planDanglingUnits(pl *queuePlan, sp *span) error {
 		}
 	}
 	if len(pl.dangling) > 0 {
-		p.d.warn(Warning{Kind: KindHole, File: q.Dir(), Offset: pl.dangling[0] * consumequeue.UnitSize, Text: formatUnits(pl.dangling,
+		p.d.warn(Warning{Kind: kinds.Hole, File: q.Dir(), Offset: pl.dangling[0] * consumequeue.UnitSize, Text: formatUnits(pl.dangling,
 			"points to no record and the log has none with its queue offset; it becomes a filler",
 			"point to no record and the log has none with their queue offsets; they become fillers")})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -74,7 +75,7 @@ func (all deletedSpans) byTopic() map[string]int64 {
 func (p *queuePlanner) loadDeleted() error {
 	rules, err := derive.ReadDeletions(p.FS)
 	if damage, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
-		p.d.warn(Warning{Kind: KindDamagedTable, File: damage.File, Text: damage.Err.Error()})
+		p.d.warn(Warning{Kind: kinds.DamagedTable, File: damage.File, Text: damage.Err.Error()})
 		err = nil
 	}
 	p.d.deleted = deletedTopics{rules: rules, before: rules, earlier: deletedSpans{}}
@@ -153,13 +154,13 @@ func (p *queuePlanner) planDeleted() {
 	d, records := &p.d.deleted, p.w.deleted.byTopic()
 	for _, topic := range p.opts.Undelete {
 		if records[topic] > 0 && !slices.Contains(d.undone, topic) {
-			p.d.Refused = refuse(KindDeletedTopic, path.Join(QueueDir, topic), 0,
+			p.d.Refused = refuse(kinds.DeletedTopic, path.Join(QueueDir, topic), 0,
 				"topic %s has had messages since its deletion, and they have taken its queue offsets; nothing was changed: get the earlier ones with %v",
 				topic, remedy.Run("export", "--removed", "--topic", topic))
 			return
 		}
 		if !slices.Contains(d.undone, topic) {
-			p.d.warn(Warning{Kind: KindDeletedTopic, File: path.Join(QueueDir, topic), Text: "nothing is brought back: the log has no " +
+			p.d.warn(Warning{Kind: kinds.DeletedTopic, File: path.Join(QueueDir, topic), Text: "nothing is brought back: the log has no " +
 				"message that is left out because RocketMQ has deleted topic " + topic})
 		}
 	}
@@ -168,7 +169,7 @@ func (p *queuePlanner) planDeleted() {
 		if p.hasWalked(topic) {
 			way = remedy.Run("export", "--removed", "--topic", topic)
 		}
-		p.d.warn(Warning{Kind: KindDeletedTopic, File: path.Join(QueueDir, topic), Text: fmt.Sprintf(
+		p.d.warn(Warning{Kind: kinds.DeletedTopic, File: path.Join(QueueDir, topic), Text: fmt.Sprintf(
 			"RocketMQ has deleted topic %s, so no queue gets its %s; to bring the messages back, run %s",
 			topic, countOf(records[topic], "record", "records"), way.TextFor(remedy.Store{}))})
 	}
@@ -186,7 +187,7 @@ func (r *runner) saveDeleted() error {
 	}
 	err := r.d.deleted.before.Save(r.FS)
 	if errors.Is(err, syscall.ENOSPC) {
-		r.warn(Warning{Kind: KindDeletedTopic, File: layout.DeletedTopics, Text: "the disk has no room for this file, so the " +
+		r.warn(Warning{Kind: kinds.DeletedTopic, File: layout.DeletedTopics, Text: "the disk has no room for this file, so the " +
 			"messages of topics that RocketMQ has deleted may return after a crash; DeleteTopic then removes them"})
 		return nil
 	}

@@ -8,7 +8,9 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 )
 
 // claimFolders refuses a store in which a topic cannot have a folder of its own, as after a copy from Linux. A recovery would write
@@ -32,7 +34,7 @@ func (p *queuePlanner) claimFolders() error {
 		}
 		if p.d.folderless == nil {
 			p.d.folderless = map[string]bool{}
-			p.d.Refused = refuse(KindNoFolder, path.Join(QueueDir, topic), 0, "%v; nothing was changed: open it read-only, or %s", clash, folders.Move)
+			p.d.Refused = refuse(kinds.NoFolder, path.Join(QueueDir, topic), 0, "%v; nothing was changed: open it read-only, or %s", clash, folders.Move)
 		}
 		p.d.folderless[topic], p.d.folderless[clash.Twin] = true, true
 	}
@@ -71,7 +73,7 @@ func (a *adopter) adoptFolderless() error {
 	sink := a.newQueueSink()
 	start, end := a.Log.Bounds()
 	return a.eachRecord(start, end, func(r *commitlog.Record) error {
-		return a.Derive.Units(r, func(p Placement) error {
+		return a.Derive.Units(r, func(p derive.Placement) error {
 			switch {
 			case !a.d.folderless[string(p.Topic)]:
 				return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -116,7 +117,7 @@ func (p *queuePlanner) reportMissing() {
 		}
 		parts := withoutFillers(q, l)
 		p.d.Lost = append(p.d.Lost, parts...)
-		p.d.warnOfLoss(l, Warning{Kind: KindMissing, File: q.Dir(), From: p.w.end, Text: fmt.Sprintf(
+		p.d.warnOfLoss(l, Warning{Kind: kinds.Missing, File: q.Dir(), From: p.w.end, Text: fmt.Sprintf(
 			"%s: %s; the log ends at %d, before them. The next message gets queue offset %d or a higher one",
 			countOf(messagesIn(parts), "message is missing", "messages are missing"), rangeText("queue offset", l.From, l.To), p.w.end, l.To+1)})
 	}
@@ -171,7 +172,7 @@ func (p *queuePlanner) findLostIn(pl queuePlan, g Gap) error {
 	} else { // every opening reports a missing segment, and must not read all its units
 		p.d.Lost = append(p.d.Lost, lost)
 	}
-	p.d.warnOfLoss(lost, Warning{Kind: KindLost, File: q.Dir(), From: g.From, To: g.To, Text: fmt.Sprintf(
+	p.d.warnOfLoss(lost, Warning{Kind: kinds.Lost, File: q.Dir(), From: g.From, To: g.To, Text: fmt.Sprintf(
 		"%s between %d and %d; the next one that can be read is %d",
 		rangeWithVerb("queue offset", from, to, "is lost: its record was", "are lost: their records were"), g.From, g.To, next)})
 	return nil

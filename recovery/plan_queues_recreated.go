@@ -5,6 +5,8 @@ import (
 	"path"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -18,7 +20,7 @@ type restart struct {
 	inferred     bool  // the planner accepted the restart without a queue to confirm it
 }
 
-func (r *restart) add(at *Placement, own bool) {
+func (r *restart) add(at *derive.Placement, own bool) {
 	if at.QueueOffset == 0 {
 		r.physical, r.records = at.Unit.PhysicalOffset, 0
 	}
@@ -87,13 +89,13 @@ func (p *queuePlanner) warnOfRecreated() {
 	}
 	for _, k := range p.w.sortedQueues() {
 		if r := p.w.queues[k].restart; r.inferred {
-			p.d.warn(Warning{Kind: KindOffsetTwice, File: path.Join(QueueDir, k.String()), Text: fmt.Sprintf(
+			p.d.warn(Warning{Kind: kinds.OffsetTwice, File: path.Join(QueueDir, k.String()), Text: fmt.Sprintf(
 				"queue offsets restart at 0 with the record at %d, as after a deleted topic; the queue omits the earlier records", r.physical)})
 		}
 	}
 }
 
 // ofDeletedTopic reports whether a record was stored before RocketMQ deleted its topic.
-func (s *queueSink) ofDeletedTopic(p *Placement) bool {
+func (s *queueSink) ofDeletedTopic(p *derive.Placement) bool {
 	return len(s.recreated) > 0 && p.Unit.PhysicalOffset < s.recreated[names.Queue{Topic: string(p.Topic), ID: p.QueueID}]
 }

@@ -3,6 +3,8 @@ package recovery
 import (
 	"context"
 	"fmt"
+
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // walkAroundBatch walks to the end of the log. If an unfinished batch ends it, a second walk stops at the head and is
@@ -32,7 +34,7 @@ func (p *planner) walkAroundBatch(ctx context.Context) (*walk, error) {
 			return kept, nil
 		}
 		if p.d.Start == start {
-			return nil, fmt.Errorf("%s: the log changed at %d while it was read; try again", CommitLogDir, p.w.end)
+			return nil, fmt.Errorf("%s: the log changed at %d while it was read; try again", derive.CommitLogDir, p.w.end)
 		}
 		// The earlier start has revealed damage, so the log ends elsewhere.
 	}

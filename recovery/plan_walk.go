@@ -67,7 +67,7 @@ type walk struct {
 	limit       int64             // physical offset of the record at which the walk stops early
 	badBlanks   map[int64]bool    // physical offsets of blanks that an earlier walk found to be damage
 	deletions   *derive.Deletions // may be nil
-	offsetTaken func(p Placement, end int64) bool
+	offsetTaken func(p derive.Placement, end int64) bool
 	// progress is called with the number of bytes walked so far.
 	progress func(done int64)
 
@@ -87,7 +87,7 @@ type walk struct {
 	redo      *redoCheck       // nil: no redo log
 	caches    []*segmentCache  // one per segment, in order
 	stop      error            // why the log ends there, when that is damage
-	beyond    Beyond
+	beyond    pastEnd
 	olderOnly bool      // a record past the end is stale by its store time alone, so it may be sound
 	misnamed  []Warning // one for each segment past the end whose first record states another place
 
@@ -229,7 +229,7 @@ func (w *walk) skipDamage(s mappedfile.SegmentInfo) (int64, bool) {
 	to := min(w.beyond.First, s.Start+w.log.SegmentSize())
 	why := w.stop.(*mappedfile.CorruptError) //nolint:errorlint // the walk creates it unwrapped
 	w.damaged = append(w.damaged, damagedRange{w.end, to, why, w.lastTime})
-	w.beyond, w.stop = Beyond{}, nil
+	w.beyond, w.stop = pastEnd{}, nil
 	return to, true
 }
 
@@ -272,7 +272,7 @@ type segmentScan struct {
 	deleted   deletedSpans
 	prepared  []int64 // see walk
 	derive    *Deriver
-	derived   Derived // of the current record
+	derived   derive.Derived // of the current record
 }
 
 // walkSegment scans the segment that starts at start, from offset on.
@@ -329,7 +329,7 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 	if p.derived.Queued {
 		p.addUnit(p.derived.Own(r), r)
 	}
-	_ = p.derived.Light(r, func(at Placement) error {
+	_ = p.derived.Light(r, func(at derive.Placement) error {
 		if derive.IsForeignClaim(r, &at) {
 			p.addForeignClaim(at)
 		} else {
@@ -355,7 +355,7 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 }
 
 // addUnit takes in a unit of a good record. own is that record, or nil for a claim.
-func (p *segmentScan) addUnit(at Placement, own *commitlog.Record) {
+func (p *segmentScan) addUnit(at derive.Placement, own *commitlog.Record) {
 	if !derive.InRange(at.QueueOffset) {
 		p.cache.stop()
 		return // the replay rejects this offset too
@@ -373,7 +373,7 @@ func (p *segmentScan) addUnit(at Placement, own *commitlog.Record) {
 }
 
 // addForeignClaim takes in a claim on an ordinary queue. It may be false, so it can only continue a span. The replay decides.
-func (p *segmentScan) addForeignClaim(at Placement) {
+func (p *segmentScan) addForeignClaim(at derive.Placement) {
 	p.cache.stop()
 	if sp := p.queues[names.Queue{Topic: string(at.Topic), ID: at.QueueID}]; sp != nil && at.QueueOffset == sp.last+1 {
 		sp.extend(at.QueueOffset, at.QueueOffset, at.Unit.PhysicalOffset)
@@ -382,7 +382,7 @@ func (p *segmentScan) addForeignClaim(at Placement) {
 
 // span returns the span of a unit's queue, creating it if necessary. It returns nil for a record of a deleted topic. Those
 // precede all others of their queue, so a queue that has a span needs no test.
-func (p *segmentScan) span(at Placement, own *commitlog.Record) *span {
+func (p *segmentScan) span(at derive.Placement, own *commitlog.Record) *span {
 	recent := &p.recent[consumequeue.Slot(at.Topic, at.QueueID, len(p.recent))]
 	if sp := *recent; sp != nil && sp.id == at.QueueID && bytes.Equal(sp.topic, at.Topic) {
 		return sp

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -82,9 +83,9 @@ func TestAnInterruptedSkipKeepsDeliveryTimes(t *testing.T) {
 	p := partsOf(t, fsys)
 	s, err := recovery.Start(t.Context(), p, &recovery.Options{DelayLevels: "7h"})
 	require.NoError(t, err)
-	q, err := p.Queues.Ensure(recovery.ScheduleTopic, 0)
+	q, err := p.Queues.Ensure(names.ScheduleTopic, 0)
 	require.NoError(t, err)
-	m := &message.Message{Topic: recovery.ScheduleTopic, Body: []byte("a delayed message")}
+	m := &message.Message{Topic: names.ScheduleTopic, Body: []byte("a delayed message")}
 	m.SetDelayLevel(1)
 	for range 5 {
 		require.NoError(t, p.Log.Put(t.Context(), m, p.Derive.Dialect, &m.StoreHost, q, false, new(commitlog.Result)))
@@ -110,7 +111,7 @@ func TestAnInterruptedSkipKeepsDeliveryTimes(t *testing.T) {
 		p := partsOf(t, image)
 		_, err := recovery.Start(t.Context(), p, skip)
 		require.NoError(t, err, when)
-		got := unitsOf(t, p.Queues.Lookup(recovery.ScheduleTopic, 0))
+		got := unitsOf(t, p.Queues.Lookup(names.ScheduleTopic, 0))
 		require.True(t, got[1].IsFiller(), when)
 		require.Equal(t, want[2:], got[2:], when)
 	}

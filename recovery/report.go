@@ -20,68 +20,9 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// Kinds of a [Warning] or a [RefusedError]. The kinds of [mappedfile.Notice] also occur.
-const (
-	KindStaleRecords  = "stale records"             // leftovers of an earlier cut by RocketMQ were cut
-	KindHidden        = "records behind a blank"    // whole records follow a blank and enter no queue
-	KindTornTail      = "torn tail"                 // an unfinished last record was cut
-	KindLostPages     = "pages lost in a power cut" // the log was cut at unwritten pages; the rest is in lost+found
-	KindZeros         = "zeros in properties"       // a record that looks torn was kept
-	KindStaleUnits    = "stale queue units"         // trailing units without a record were cut
-	KindQueueBehind   = "queue behind"              // missing units were rebuilt
-	KindQueueGone     = "queue gone"                // a missing queue was rebuilt
-	KindOffsetTwice   = "queue offset twice"        // two records claim one queue offset; the first keeps it
-	KindFalseClaim    = "false claim"               // a record of another topic had the unit of a message; the message gets it
-	KindWrongUnit     = "wrong queue unit"          // a unit did not match its record and was rewritten
-	KindHole          = "hole in a queue"           // queue offsets without a record became fillers
-	KindQueueFileGone = "queue file gone"           // missing queue files were rebuilt
-	KindIndexRebuilt  = "index rebuilt"             // missing or invalid index files were rebuilt
-	KindCheckpoint    = "checkpoint damaged"        // the checkpoint was ignored
-	KindUnsafeTopic   = "unsafe topic name"         // a record whose topic cannot be a folder; it is in no queue
-	KindLost          = "lost messages"             // units whose records lie in a gap of the log
-	KindCut           = "cut by choice"             // OnDamage: what was cut, and where it is kept
-	KindSkipped       = "skipped by choice"         // OnDamage: what was skipped, and where it is kept
-	KindBatchQueue    = "batch queue"               // refused: batch queues are read-only
-	KindRocksDB       = "RocksDB queues"            // refused: the queues are in RocksDB
-	KindDamage        = "damage in the log"         // refused: good records follow damaged bytes
-	KindEmptyLog      = "empty log"                 // refused: no record in the log, but other files show that it had some
-	KindMissing       = "messages missing"          // units past the end of the log; refused after a clean stop
-	KindPartOfLog     = "part of the log"           // refused: other directories hold the rest
-	KindDLedger       = "DLedger log"               // refused: the log is in DLedger format
-	KindRocksDBConfig = "RocksDB settings"          // refused: topics, groups or offsets are in RocksDB
-	KindDamagedTable  = "damaged table"             // a JSON file is unreadable (refused) or lacks its table (warning)
-	KindNumberTwice   = "transaction number twice"  // two messages carry one number of the state table
-	KindWildNumber    = "wild transaction number"   // a number of the state table that cannot be right
-	KindNoTransaction = "end without a transaction" // a commit or rollback whose prepared message is not in the table
-	KindStaleRedo     = "redo log not as the log"   // the redo log did not match the log and was rebuilt
-	KindStateTable    = "state table made again"    // the state table did not match the redo log and was rebuilt
-	KindPlaceTaken    = "place taken"               // refused: a file where the folder of a queue must be
-	KindNoFolder      = "topic without a folder"    // refused: this file system forbids the name, or takes it for that of another topic
-	KindIdleQueues    = "note of queues damaged"    // the next offsets of queues without files are unknown
-	KindNoPrepared    = "prepared not readable"     // a prepared message is damaged
-	KindDelayLevels   = "delay levels guessed"      // delivery times that were computed with the default levels
-	KindHalfRepaired  = "unfinished repair"         // refused: a repair or its undo stopped halfway
-	KindNoGroup       = "prepared without a group"  // an open transaction has no producer group to ask
-	KindCompaction    = "compaction log"            // the files of a compacted topic were repaired, are damaged, or are left over
-	KindNotRead       = "not read"                  // tiered storage is not found (refused), or some of its messages cannot be served
-	KindTiered        = "tiered storage"            // its files are unusual, but no message is missing
-	KindDeletedTopic  = "deleted topic"             // RocketMQ has deleted the topic, so its records get no units; refused: it cannot come back
-	KindOtherEngine   = "transactions not served"   // open transactions of the engine that the store does not use
-
-	KindOffsetPastEnd   = "offset past the end" // a group had read further than its queue reaches; the queue or the group was moved
-	KindUnfinishedBatch = "unfinished batch"    // the log ended inside an atomic batch, which was cut
-	KindTakenBack       = "taken back"          // a trim, a deletion of a topic or a value went with a record that was cut or skipped
-	KindGone            = "not owed again"      // a cut took back the end of some work, and the earlier state of that work is gone
-)
-
-// KindRocksDBHalf was the refusal of a store whose transactions are in RocksDB.
-//
-// Deprecated: Nothing has this kind any more, because a store takes those transactions over.
-const KindRocksDBHalf = "RocksDB transactions"
-
 // Warning describes a problem that did not stop recovery.
 type Warning struct {
-	Kind   string
+	Kind   string // such as "torn tail"; docs/tools/recovery.md lists them
 	File   string // path in the store, or ""
 	Offset int64  // in that file
 	From   int64  // physical range, where the kind has one
@@ -93,7 +34,7 @@ type Warning struct {
 
 // RefusedError reports why a store was not opened for writing. Nothing was changed.
 type RefusedError struct {
-	Kind   string
+	Kind   string // as in a [Warning]
 	File   string // path in the store
 	Offset int64  // in that file
 	Text   string // the problem and the ways out
@@ -290,7 +231,7 @@ func (d *Decision) logChanges(p *Parts, add func(file, format string, args ...an
 			}
 		}
 	}
-	aside := path.Join(derive.KeepDir(p.FS), CommitLogDir)
+	aside := path.Join(derive.KeepDir(p.FS), derive.CommitLogDir)
 	switch {
 	case d.keep.End <= d.LogEnd:
 	case d.keep.Records > 0:
@@ -316,7 +257,7 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 	}
 	told := make(map[*consumequeue.Queue]bool)
 	ext := &derive.Extensions{FS: p.FS}
-	compare := func(pl Placement) error {
+	compare := func(pl derive.Placement) error {
 		q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
 		if q == nil || told[q] || pl.QueueOffset >= ends[q] || pl.Unit.PhysicalOffset < d.recreated[names.Queue{Topic: q.Topic(), ID: q.ID()}] {
 			return nil

@@ -20,10 +20,6 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// LostAndFound is the directory in the store's root that keeps cut and skipped bytes. If it belongs to root and the store
-// does not, they go to "lost+found.rocketstore".
-const LostAndFound = derive.LostAndFound
-
 // Permissions of files and directories that recovery makes.
 const (
 	filePerm fs.FileMode = 0o640
@@ -296,7 +292,7 @@ func (r *runner) saveCutBytes() error {
 	if len(runs) == 0 {
 		return nil
 	}
-	dir := path.Join(derive.KeepDir(r.FS), CommitLogDir)
+	dir := path.Join(derive.KeepDir(r.FS), derive.CommitLogDir)
 	if err := r.FS.MkdirAll(dir, dirPerm); err != nil {
 		return err
 	}

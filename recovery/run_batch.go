@@ -33,7 +33,7 @@ func (r *runner) saveIfRoom() error {
 	if !r.d.keepIfRoom || len(r.d.damaged) > 0 {
 		return r.saveCutBytes()
 	}
-	dir := path.Join(derive.KeepDir(r.FS), CommitLogDir)
+	dir := path.Join(derive.KeepDir(r.FS), derive.CommitLogDir)
 	before, err := r.FS.ReadDir(dir)
 	listed := err == nil || errors.Is(err, fs.ErrNotExist)
 	err = r.saveCutBytes()

@@ -98,7 +98,7 @@ func (k *segmentCache) addQueue(sp *span) {
 }
 
 // addUnit adds a unit of the record.
-func (k *segmentCache) addUnit(sp *span, at Placement) {
+func (k *segmentCache) addUnit(sp *span, at derive.Placement) {
 	if k.full {
 		return
 	}
@@ -257,7 +257,7 @@ type cachedRun struct {
 
 // isStored reports whether the queue already has exactly this unit, as it mostly does. It reads ahead up to the queue
 // offset last, so that the queue's file is neither mapped nor opened for each unit.
-func (u *cachedRun) isStored(p *Placement, last int64) bool {
+func (u *cachedRun) isStored(p *derive.Placement, last int64) bool {
 	if len(u.stored) == 0 || u.storedFrom != p.QueueOffset {
 		_, end := u.Queue.Bounds()
 		n := min(end, last+1, p.QueueOffset+u.ahead) - p.QueueOffset
@@ -281,7 +281,7 @@ func (u *cachedRun) isStored(p *Placement, last int64) bool {
 }
 
 func (u *cachedRun) put(s *queueSink, d *digest, sp *span) error {
-	p := Placement{Topic: sp.topic, QueueID: sp.id, QueueOffset: d.queueOffset, Unit: d.unit}
+	p := derive.Placement{Topic: sp.topic, QueueID: sp.id, QueueOffset: d.queueOffset, Unit: d.unit}
 	if u.Queue == nil {
 		q, err := s.find(p)
 		if q == nil {

@@ -15,7 +15,7 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 	queues := r.newQueueSink()
 	sinks := []Sink{queues}
 	if r.Tx != nil { // RocketMQ's order: queues, state table, redo log, index
-		sinks = append(sinks, NewStateSink(r.Log, r.Tx.States, r.d.LogEnd, r.warn), NewRedoSink(r.Tx.Redo, r.d.replayFrom))
+		sinks = append(sinks, newStateSink(r.Log, r.Tx.States, r.d.LogEnd, r.warn), NewRedoSink(r.Tx.Redo, r.d.replayFrom))
 	}
 	if r.Index != nil {
 		sinks = append(sinks, NewIndexSink(r.Index, r.Derive, r.d.indexFrom))
@@ -104,7 +104,7 @@ func (r *runner) syncAndCheckpoint(ctx context.Context, live *Dispatcher) error 
 		return err
 	}
 	claim := derive.Claim{Dispatched: live.Offset(), Physic: live.StoreTime(), Logics: live.StoreTime()}
-	c := r.checkpointer(live).Advance(r.Checkpoint, claim)
+	c := Checkpoint(r.checkpointer(live).Advance(derive.Checkpoint(r.Checkpoint), claim))
 	err := WriteCheckpoint(r.FS, c, filePerm)
 	if err == nil {
 		r.Checkpoint = c

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -24,8 +25,8 @@ type stateSink struct {
 	warn  func(Warning)
 }
 
-// NewStateSink returns the sink for the state table. It skips records before from.
-func NewStateSink(log *commitlog.Log, t *txstate.Table, from int64, warn func(Warning)) Sink {
+// newStateSink returns the sink for the state table. It skips records before from.
+func newStateSink(log *commitlog.Log, t *txstate.Table, from int64, warn func(Warning)) Sink {
 	return &stateSink{log: log, table: t, from: from, warn: warn}
 }
 
@@ -41,7 +42,7 @@ func (s *stateSink) Apply(r *commitlog.Record) error {
 	case message.FlagPrepared:
 		err := s.table.Append(r.QueueOffset, derive.StateRecord(r))
 		if m, ok := errors.AsType[*txstate.MismatchError](err); ok {
-			s.warn(Warning{Kind: KindNumberTwice, File: txstate.Dir, Offset: m.Number * txstate.RecordSize, Text: err.Error()})
+			s.warn(Warning{Kind: kinds.NumberTwice, File: txstate.Dir, Offset: m.Number * txstate.RecordSize, Text: err.Error()})
 			return nil
 		}
 		if errors.Is(err, txstate.ErrGap) || errors.Is(err, txstate.ErrNotFound) {
@@ -73,7 +74,7 @@ func (s *stateSink) resolve(r *commitlog.Record, state txstate.State) error {
 		}
 	}
 	if errors.Is(err, txstate.ErrNotFound) || errors.Is(err, txstate.ErrOtherMessage) || errors.Is(err, txstate.ErrOtherGroup) {
-		s.warn(Warning{Kind: KindNoTransaction, File: CommitLogDir, Offset: r.PhysicalOffset, Text: fmt.Sprintf(
+		s.warn(Warning{Kind: kinds.NoTransaction, File: derive.CommitLogDir, Offset: r.PhysicalOffset, Text: fmt.Sprintf(
 			"the record at %d ends a transaction at %d that is not in the table: %v", r.PhysicalOffset, offset, err)})
 		return nil
 	}
@@ -173,7 +174,7 @@ func MakeStates(ctx context.Context, log Records, events iter.Seq2[redolog.Entry
 func assignNumbers(rows []row, fileSize int64, warn func(Warning)) []row {
 	for i := range rows {
 		if rows[i].noProducerGroup && rows[i].State == txstate.Prepared {
-			warn(Warning{Kind: KindNoGroup, File: CommitLogDir, Offset: rows[i].CommitOffset, Text: fmt.Sprintf(
+			warn(Warning{Kind: kinds.NoGroup, File: derive.CommitLogDir, Offset: rows[i].CommitOffset, Text: fmt.Sprintf(
 				"the prepared message at %d, number %d, has no PGROUP: it is open, and no producer can be asked", rows[i].CommitOffset, rows[i].number)})
 		}
 	}
@@ -215,7 +216,7 @@ func renumber(moved []row, last int64, warn func(Warning)) []row {
 		if r.outlier {
 			warn(wildNumber(&r.Record, was, fmt.Sprintf("it is now number %d", r.number)))
 		} else {
-			warn(Warning{Kind: KindNumberTwice, File: txstate.Dir, Offset: r.number * txstate.RecordSize, Text: fmt.Sprintf(
+			warn(Warning{Kind: kinds.NumberTwice, File: txstate.Dir, Offset: r.number * txstate.RecordSize, Text: fmt.Sprintf(
 				"the open transaction at %d and another one carry number %d; this one is now number %d", r.CommitOffset, was, r.number)})
 		}
 	}
@@ -223,7 +224,7 @@ func renumber(moved []row, last int64, warn func(Warning)) []row {
 }
 
 func wildNumber(r *txstate.Record, number int64, what string) Warning {
-	return Warning{Kind: KindWildNumber, File: CommitLogDir, Offset: r.CommitOffset, Text: fmt.Sprintf(
+	return Warning{Kind: kinds.WildNumber, File: derive.CommitLogDir, Offset: r.CommitOffset, Text: fmt.Sprintf(
 		"the prepared message at %d carries number %d, which cannot be right; %s", r.CommitOffset, number, what)}
 }
 
@@ -276,7 +277,7 @@ func foldRedo(ctx context.Context, log Records, events iter.Seq2[redolog.Entry, 
 			continue // deleted with its segment, or in a gap
 		}
 		if errors.Is(err, mappedfile.ErrCorrupt) {
-			warn(Warning{Kind: KindNoPrepared, File: CommitLogDir, Offset: e.PhysicalOffset, Text: fmt.Sprintf(
+			warn(Warning{Kind: kinds.NoPrepared, File: derive.CommitLogDir, Offset: e.PhysicalOffset, Text: fmt.Sprintf(
 				"unit %d of the redo log points to a prepared message at %d that cannot be read; it is not in the state table: %v", e.Index, e.PhysicalOffset, err)})
 			continue
 		}

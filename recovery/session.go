@@ -143,7 +143,7 @@ func (s *Session) checkpoint(ctx context.Context, last bool) error {
 	if err != nil {
 		return err
 	}
-	p.Checkpoint = c.Advance(p.Checkpoint, claim)
+	p.Checkpoint = Checkpoint(c.Advance(derive.Checkpoint(p.Checkpoint), claim))
 	if err := WriteCheckpoint(p.FS, p.Checkpoint, filePerm); err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func (p *Parts) loadMarker() (*ownfile.Marker, error) {
 	if err := CheckPlaces(p.FS, layout.Marker, layout.Ends); err != nil {
 		return nil, err
 	}
-	id, err := Identify(p.FS)
+	id, err := derive.Identify(p.FS)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (p *Parts) checkNeedsNoStore(marker *ownfile.Marker) error {
 }
 
 // matchDialect compares the dialect and the kind of transactions with the directory's, and puts them into the marker.
-func (p *Parts) matchDialect(id *Identity, marker *ownfile.Marker) error {
+func (p *Parts) matchDialect(id *derive.Identity, marker *ownfile.Marker) error {
 	d := p.Derive.Dialect
 	if err := derive.CheckLine(id, marker, d.Name); err != nil {
 		return err
@@ -83,18 +83,18 @@ func (p *Parts) matchDialect(id *Identity, marker *ownfile.Marker) error {
 
 // matchSizes compares the file sizes with the directory's, and puts them into the marker. Otherwise recovery would take a smaller
 // file for one that was cut short, and extend it.
-func (p *Parts) matchSizes(id *Identity, marker *ownfile.Marker) (err error) {
+func (p *Parts) matchSizes(id *derive.Identity, marker *ownfile.Marker) (err error) {
 	match := func(dir, option string, asked, shown int64) int64 {
 		if shown != 0 && shown != asked {
 			err = errors.Join(err, fmt.Errorf("%s: opened with %s %d, but the store has %d; use that value", dir, option, asked, shown))
 		}
 		return asked
 	}
-	marker.SegmentSize = match(CommitLogDir, "SegmentSize", p.Log.SegmentSize(), id.CommitLog.Or(marker.SegmentSize))
+	marker.SegmentSize = match(derive.CommitLogDir, "SegmentSize", p.Log.SegmentSize(), id.CommitLog.Or(marker.SegmentSize))
 	marker.QueueSegmentSize = match(QueueDir, "SegmentSize", p.Queues.SegmentSize(), id.Queue.Or(marker.QueueSegmentSize))
 	if p.Tx != nil {
-		marker.StateSegmentSize = match(StateTableDir, "SegmentSize", p.Tx.States.SegmentSize(), id.StateTable.Or(marker.StateSegmentSize))
-		marker.RedoSegmentSize = match(RedoLogDir, "SegmentSize", p.Tx.Redo.SegmentSize(), id.Redo.Or(marker.RedoSegmentSize))
+		marker.StateSegmentSize = match(derive.StateTableDir, "SegmentSize", p.Tx.States.SegmentSize(), id.StateTable.Or(marker.StateSegmentSize))
+		marker.RedoSegmentSize = match(derive.RedoLogDir, "SegmentSize", p.Tx.Redo.SegmentSize(), id.Redo.Or(marker.RedoSegmentSize))
 	}
 	if p.Index != nil {
 		shape := p.Index.Shape()

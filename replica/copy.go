@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
@@ -204,12 +205,12 @@ func (c *Copy) isNew() (bool, error) {
 		}
 		defer func() { _ = fsys.(io.Closer).Close() }() // only read
 	}
-	id, err := recovery.Identify(fsys)
+	id, err := derive.Identify(fsys)
 	if err != nil {
 		return false, err
 	}
 	// The folders of a new copy exist already if they are volumes of their own.
-	log, _ := fsys.ReadDir(recovery.CommitLogDir) // Identify has reported any error
+	log, _ := fsys.ReadDir(derive.CommitLogDir) // Identify has reported any error
 	queues, _ := fsys.ReadDir(recovery.QueueDir)
 	settings, _ := fsys.ReadDir("config")
 	return id.Empty || len(log)+len(queues)+len(settings) == 0, nil

@@ -15,9 +15,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 const (
@@ -130,7 +130,7 @@ func (m *Member) examineStore(fsys mappedfile.FS) error {
 	if err := tiered.CheckUnused(fsys, m.opts.Store.TieredDir); err != nil {
 		return fmt.Errorf("a group cannot share tiered storage: %w; export the store and import it into a new one, or trim those messages", err)
 	}
-	found, err := recovery.Identify(fsys)
+	found, err := derive.Identify(fsys)
 	hasLog := err == nil && !found.Empty
 	m.hasData.Store(hasLog || exists(filepath.Join(m.opts.Dir, new(config.Topics).File())))
 	return err

@@ -16,10 +16,10 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // enterGroup gives a directory its raft files: as the founder, or as a member that waits for the leader's call.
@@ -127,7 +127,7 @@ func (m *Member) found() (err error) {
 	o.HoldDelayed, o.Checks, o.Retention, o.Tables = true, rocketstore.Checks{}, rocketstore.Retention{}, brokerTables()
 	o.Backup = nil                                   // the first leader uploads
 	_ = m.withFiles(func(fsys mappedfile.FS) error { // opening reports a failure
-		if segments, _ := fsys.ReadDir(recovery.CommitLogDir); len(segments) == 0 {
+		if segments, _ := fsys.ReadDir(derive.CommitLogDir); len(segments) == 0 {
 			o.Retention.MaxDisk = m.opts.Store.Retention.MaxDisk // it chooses the group's sizes, and has nothing to delete
 		}
 		return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -103,7 +104,7 @@ func isMissing(l peerrepair.Log, offset int64) bool {
 
 func (m *Member) createSegment(l peerrepair.Log, start int64) error {
 	name := l.FileOf(start)
-	if err := l.FS.MkdirAll(recovery.CommitLogDir, dirPerm); err != nil {
+	if err := l.FS.MkdirAll(derive.CommitLogDir, dirPerm); err != nil {
 		return err
 	}
 	if err := safefile.Replace(l.FS, name, nil, filePerm); err != nil {

@@ -107,7 +107,7 @@ func checkNoGaps(s *rocketstore.Store, advice string) error {
 func (m *Member) removeDerived() error {
 	var errs []error
 	for _, name := range []string{
-		recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, txstate.Dir, redolog.Dir, layout.Ends, catalog.CacheFile,
+		derive.CheckpointFile, recovery.QueueDir, recovery.IndexDir, txstate.Dir, redolog.Dir, layout.Ends, catalog.CacheFile,
 	} {
 		errs = append(errs, volume.RemoveAll(filepath.Join(m.opts.Dir, name)))
 	}
@@ -220,15 +220,15 @@ func zeroAfter(fsys mappedfile.FS, name string, keep, size int64) (err error) {
 // forSegments calls f for each file of the closed log, newest first.
 func (m *Member) forSegments(f func(fsys mappedfile.FS, name string) error) error {
 	return m.withFiles(func(fsys mappedfile.FS) error {
-		files, err := fsys.ReadDir(recovery.CommitLogDir)
+		files, err := fsys.ReadDir(derive.CommitLogDir)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		for _, file := range slices.Backward(files) {
 			if _, ok := mappedfile.ParseSegmentName(file.Name()); ok && err == nil {
-				err = f(fsys, path.Join(recovery.CommitLogDir, file.Name()))
+				err = f(fsys, path.Join(derive.CommitLogDir, file.Name()))
 			}
 		}
-		return errors.Join(err, fsys.SyncDir(recovery.CommitLogDir)) // also for the files that f removed before it failed
+		return errors.Join(err, fsys.SyncDir(derive.CommitLogDir)) // also for the files that f removed before it failed
 	})
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/replicated/internal/stall"
 )
 
@@ -101,7 +101,7 @@ func (m *Member) probeDisk() {
 	err := m.withFiles(func(fsys mappedfile.FS) error {
 		for wait.For(m.ctx, m.patience()/3) {
 			m.beginWork(&m.health.probe, workProbe)
-			_ = errors.Join(writeProbe(fsys), fsys.SyncDir(recovery.CommitLogDir))
+			_ = errors.Join(writeProbe(fsys), fsys.SyncDir(derive.CommitLogDir))
 			m.health.probe.End()
 		}
 		return nil

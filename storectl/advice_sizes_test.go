@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -166,7 +166,7 @@ func TestTheAdviceForTheSizeOfDerivedFilesWorks(t *testing.T) {
 		require.NoError(t, os.MkdirAll(h.Path(filepath.Dir(queue)), 0o750))
 		h.Move("kept", queue)
 	}
-	for folder, store := range map[string]string{queue: planted.Store49, recovery.StateTableDir: planted.Store31, recovery.RedoLogDir: planted.Store31} {
+	for folder, store := range map[string]string{queue: planted.Store49, derive.StateTableDir: planted.Store31, derive.RedoLogDir: planted.Store31} {
 		for _, damage := range []string{"only file cut", "only file tiny", "second cut", "first cut", "both cut"} {
 			for _, way := range []string{"recover", "check"} {
 				t.Run(fmt.Sprint(folder, ", ", damage, ", ", way), func(t *testing.T) {

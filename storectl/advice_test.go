@@ -23,9 +23,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/text/shell"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -161,10 +161,10 @@ func TestEveryChoiceInARefusalWorks(t *testing.T) {
 		do      func(*planted.Harm)
 		choices int
 	}{
-		recovery.KindDamage:    {flipBody, 2},
-		recovery.KindMissing:   {func(h *planted.Harm) { h.Cut(planted.Log2, 30_000) }, 1},
-		recovery.KindEmptyLog:  {func(h *planted.Harm) { h.Remove("commitlog") }, 1},
-		recovery.KindPartOfLog: {func(h *planted.Harm) { h.Remove(planted.Log2); h.Write("abort", "") }, 1},
+		kinds.Damage:    {flipBody, 2},
+		kinds.Missing:   {func(h *planted.Harm) { h.Cut(planted.Log2, 30_000) }, 1},
+		kinds.EmptyLog:  {func(h *planted.Harm) { h.Remove("commitlog") }, 1},
+		kinds.PartOfLog: {func(h *planted.Harm) { h.Remove(planted.Log2); h.Write("abort", "") }, 1},
 	} {
 		for i := range tt.choices {
 			for _, verb := range [][]string{{"recover"}, {"put", "--topic", "T", "--body", "x"}} {
@@ -284,7 +284,7 @@ func TestASecondLogFolderIsNamedAndNeverGivenUp(t *testing.T) {
 	t.Parallel()
 	dir := golden.UnpackMode(t, "paths-4.9.7")
 	_, out, _ := call(t, "recover", dir, "--on-damage", "cut-and-keep")
-	require.Contains(t, out, recovery.KindPartOfLog+": commitlog2")
+	require.Contains(t, out, kinds.PartOfLog+": commitlog2")
 	commands := commandsIn(t, out)
 	require.Len(t, commands, 1)
 	require.Regexp(t, `messages +97\n`, mustWork(t, append(commands[0], "--count")...))

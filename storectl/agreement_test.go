@@ -17,8 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/opening"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
@@ -69,9 +69,9 @@ func requireAgreement(t *testing.T, dir string) bool {
 	}
 	want := "(error|warning|storectl): .*" + regexp.QuoteMeta(refusal.File)
 	switch refusal.Kind {
-	case recovery.KindDamage:
+	case kinds.Damage:
 		want = "error: " + refusal.File
-	case recovery.KindMissing, recovery.KindPartOfLog:
+	case kinds.Missing, kinds.PartOfLog:
 		want = "(error|warning): (commitlog|.* beyond the end of the log)"
 	}
 	status, out, errOut := call(t, "check", dir)

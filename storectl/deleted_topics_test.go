@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -57,7 +58,7 @@ func servedAfterOpening(t *testing.T, dir string, o rocketstore.Options) (messag
 		}
 	}
 	for _, w := range s.Report().Warnings {
-		if w.Kind == recovery.KindDeletedTopic {
+		if w.Kind == kinds.DeletedTopic {
 			deleted = append(deleted, path.Base(w.File))
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -64,25 +64,25 @@ func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 			from, to := golden.Unpack(t, name), filepath.Join(golden.TempDir(t), "to")
 			before := golden.Snapshot(t, from)
 			ns := startBroker(t, "--store", to)
-			imported, problems, status := rows[importedRow](t, "import", "-n", ns, exportOf(t, from, "--where", `topic != "`+recovery.ScheduleTopic+`"`), "--keep-going")
+			imported, problems, status := rows[importedRow](t, "import", "-n", ns, exportOf(t, from, "--where", `topic != "`+names.ScheduleTopic+`"`), "--keep-going")
 			require.Len(t, imported, 1)
 			require.Equal(t, before, golden.Snapshot(t, from))
 			require.Equal(t, imported[0].Failed > 0, status == cli.StatusFindings, problems)
 			open := strings.Count(succeed(t, "pending", from, "--kind", "transaction", "--json"), "\n")
 			require.EqualValues(t, imported[0].Failed, open+strings.Count(problems, "\n")-strings.Count(problems, "open transactions"), problems)
 
-			names := map[string]bool{}
+			topics := map[string]bool{}
 			for _, r := range recordsOf(t, to) {
-				names[string(r.Topic)] = true
+				topics[string(r.Topic)] = true
 			}
 			sent := int64(0)
-			for topic := range names {
+			for topic := range topics {
 				sent += compareSent(t, recordsOf(t, from, topic), recordsOf(t, to, topic))
 			}
 			require.Equal(t, imported[0].Sent, sent)
 			require.Positive(t, sent)
 
-			lines := succeed(t, "export", from, "--topic", recovery.ScheduleTopic)
+			lines := succeed(t, "export", from, "--topic", names.ScheduleTopic)
 			waiting := strings.Count(lines, "\n") - strings.Count(lines, `"delay":"finished"`)
 			require.Contains(t, succeed(t, "import", "-n", ns, tempFile(t, lines), "--json"), `"sent":`+itoa(int64(waiting))+`,"failed":0`)
 		})
@@ -249,7 +249,7 @@ func TestAnImportSendsWaitingMessagesWithTheirTime(t *testing.T) {
 		require.Len(t, recordsOf(t, to, "T"), 1, "the overdue one")
 		require.Equal(t, 2, strings.Count(succeed(t, "cat", to, "--property", "TIMER_DELIVER_MS="+due, "--property", "REAL_TOPIC=T", "--json"), "\n"))
 		succeed(t, "import", "-n", ns, input, "--delayed")
-		require.Len(t, recordsOf(t, to, recovery.ScheduleTopic), 2)
+		require.Len(t, recordsOf(t, to, names.ScheduleTopic), 2)
 	}
 }
 

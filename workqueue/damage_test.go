@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -67,8 +68,8 @@ var harms = map[string]func(*rig, *commitlog.Record){
 	},
 	"recover skip": func(r *rig, record *commitlog.Record) {
 		r.overwrite(r.disk, segmentOf(record), record.PhysicalOffset%segment+88, []byte{^record.Body[0]})
-		r.ok(r.disk.WriteFile(recovery.AbortFile, nil))
-		r.ok(r.disk.Remove(recovery.CheckpointFile))
+		r.ok(r.disk.WriteFile(layout.Abort, nil))
+		r.ok(r.disk.Remove(derive.CheckpointFile))
 		options := r.options
 		options.HoldDelayed, options.Recovery.OnDamage = true, recovery.Skip
 		store, err := rocketstore.Open("", &options)

@@ -38,6 +38,7 @@ func (s *Store) ArchiveAt(q *consumequeue.Queue, at int64) archive.Queue {
 	return nil
 }
 
+// Widen adds what the archive of a queue holds to its bounds in the log.
 func (s *Store) Widen(q *consumequeue.Queue, first, end int64) (int64, int64) {
 	if a := s.ArchiveOf(q); a != nil {
 		return a.Widen(first, end)

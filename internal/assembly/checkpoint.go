@@ -115,7 +115,8 @@ func (c *checkpointer) write(ctx context.Context) error {
 	}
 	claim.Units = c.countUnits(offset)
 	staleMarker := claim.Units != c.units // a copy may drop or learn of a queue without a record
-	written, err := c.writeFile(c.claims.Advance(c.last, claim), resumed, staleMarker)
+	next := c.claims.Advance(derive.Checkpoint(c.last), claim)
+	written, err := c.writeFile(recovery.Checkpoint(next), resumed, staleMarker)
 	if !written {
 		return err
 	}
@@ -123,7 +124,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 	return s.saveMarker(&claim.Positions)
 }
 
-// countUnits returns the value of recovery.Hint.Units for a log that is dispatched up to an offset.
+// countUnits returns the value of derive.Positions.Units for a log that is dispatched up to an offset.
 func (c *checkpointer) countUnits(offset int64) int64 {
 	units, _ := c.counter.Before(c.store.queues, offset, c.store.log.Queue().Written) // 0 stands for unknown
 	return units
@@ -175,7 +176,7 @@ func (s *Store) lastRecord() int64 {
 }
 
 // saveMarker writes the store's marker: its shape, and the positions h of a checkpoint or clean stop.
-func (s *Store) saveMarker(h *recovery.Hint) error {
+func (s *Store) saveMarker(h *derive.Positions) error {
 	m := &ownfile.Marker{
 		Dialect: s.dialect.Name, Since55: s.dialect.IndexesTags, SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -83,7 +84,7 @@ func (g groupPastEnd) warning(file string) recovery.Warning {
 		outcome = fmt.Sprintf("the messages between are lost, so the queue continues at %d", g.next)
 	}
 	text := fmt.Sprintf("group %s has read %s/%d up to %d, but the queue ends at %d; %s", g.Group, g.Topic, g.QueueID, g.Offset, g.end, outcome)
-	return recovery.Warning{Kind: recovery.KindOffsetPastEnd, File: file, From: g.end, To: g.Offset, Text: text}
+	return recovery.Warning{Kind: kinds.OffsetPastEnd, File: file, From: g.end, To: g.Offset, Text: text}
 }
 
 // raiseForGroups makes the queues continue after the lost messages that groups have read, in memory.

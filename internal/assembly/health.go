@@ -60,6 +60,7 @@ func (s *Store) checkRefuseRatio() error {
 	return nil
 }
 
+// CheckOpenForWriting returns an error if the store is closed or read-only.
 func (s *Store) CheckOpenForWriting() error {
 	switch {
 	case s.closed.Load():

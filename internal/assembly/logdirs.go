@@ -4,7 +4,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
-	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // place returns where the options put the store of dir.
@@ -18,7 +18,7 @@ func (s *opener) makeLogDirs() error {
 	if s.logDir == nil {
 		return nil
 	}
-	return s.fsys.MkdirAll(recovery.CommitLogDir, dirPerm)
+	return s.fsys.MkdirAll(derive.CommitLogDir, dirPerm)
 }
 
 // logPlaces returns the log directories for the store's marker, or nil if the log is in the store's own folder.

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -181,7 +182,7 @@ func (s *opener) review(ctx context.Context) error {
 
 // unsettled returns the physical offset from which the services must review the log.
 func (s *opener) unsettled() int64 {
-	o := progress.Opening{Stop: s.lastStop, Unclean: s.report.Unclean, NoCheckpoint: s.noCheckpoint, Skipped: s.warned(recovery.KindSkipped)}
+	o := progress.Opening{Stop: s.lastStop, Unclean: s.report.Unclean, NoCheckpoint: s.noCheckpoint, Skipped: s.warned(kinds.Skipped)}
 	return o.Unsettled(s.report.LogEnd, s.log.SegmentSize())
 }
 

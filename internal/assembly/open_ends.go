@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -98,8 +99,8 @@ func (s *opener) reportGroups(found []*groupPastEnd) {
 
 // rebuiltKinds are the warnings of recovery after which the store is whole again, because the log has all that was wrong.
 var rebuiltKinds = []string{
-	recovery.KindQueueBehind, recovery.KindQueueGone, recovery.KindQueueFileGone, recovery.KindWrongUnit, recovery.KindIndexRebuilt,
-	recovery.KindCheckpoint, recovery.KindStaleRedo, recovery.KindStateTable, recovery.KindDelayLevels, mappedfile.ForeignFile,
+	kinds.QueueBehind, kinds.QueueGone, kinds.QueueFileGone, kinds.WrongUnit, kinds.IndexRebuilt,
+	kinds.Checkpoint, kinds.StaleRedo, kinds.StateTable, kinds.DelayLevels, mappedfile.ForeignFile,
 }
 
 // trackLosses records what recovery has found that can explain a group past the end.
@@ -116,7 +117,7 @@ func (s *opener) trackLosses() {
 func (s *opener) restartDeleted() {
 	reported := map[string]bool{}
 	for _, w := range s.report.Warnings {
-		if w.Kind == recovery.KindDeletedTopic {
+		if w.Kind == kinds.DeletedTopic {
 			reported[w.File] = true
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -123,7 +124,7 @@ func (s *opener) loadConfig() error {
 		notice, err := config.Load(s.fsys, t)
 		if damage, ok := errors.AsType[*config.DamageError](err); ok && !s.Mode().OnlyReads() {
 			return &recovery.RefusedError{
-				Kind: recovery.KindDamagedTable, File: damage.File, Offset: damage.Offset, Err: err,
+				Kind: kinds.DamagedTable, File: damage.File, Offset: damage.Offset, Err: err,
 				Text: damage.Err.Error() + "; nothing was changed: correct the file, restore it, or remove it and its .bak to start without it",
 			}
 		}
@@ -135,7 +136,7 @@ func (s *opener) loadConfig() error {
 		}
 		if h, ok := t.(interface{ LacksTable() bool }); ok && h.LacksTable() {
 			s.warnings = append(s.warnings, recovery.Warning{
-				Kind: recovery.KindDamagedTable, File: t.File(),
+				Kind: kinds.DamagedTable, File: t.File(),
 				Text: "the file lacks its table and counts as empty; look for a misspelled name, or restore the file",
 			})
 		}
@@ -162,16 +163,16 @@ func (s *opener) refuseWithoutTiered() *recovery.RefusedError {
 	if err == nil || s.opts.Restores {
 		return nil
 	}
-	return &recovery.RefusedError{Kind: recovery.KindNotRead, File: tiered.MetadataFile, Err: err, Text: err.Error() + "; nothing was changed, and reading still works"}
+	return &recovery.RefusedError{Kind: kinds.NotRead, File: tiered.MetadataFile, Err: err, Text: err.Error() + "; nothing was changed, and reading still works"}
 }
 
 // attachTiered adds the queues of tiered storage, before removals are applied to them.
 func (s *opener) attachTiered() error {
 	notices, err := s.tiered.Attach(tiered.Store{Log: s.log, Queues: s.queues, Removals: s.removals, Now: s.Now})
 	for _, n := range notices {
-		w := recovery.Warning{Kind: recovery.KindTiered, File: n.File, Text: n.Text}
+		w := recovery.Warning{Kind: kinds.Tiered, File: n.File, Text: n.Text}
 		if n.Loss {
-			w.Kind = recovery.KindNotRead
+			w.Kind = kinds.NotRead
 		}
 		s.report.Warnings = append(s.report.Warnings, w)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -40,7 +41,7 @@ func (s *opener) recoverFiles(ctx context.Context) error {
 }
 
 // absenceKinds are the refusals of recovery for missing files. Without a warning, a read-only store would pass for complete.
-var absenceKinds = []string{recovery.KindEmptyLog, recovery.KindMissing, recovery.KindNoFolder}
+var absenceKinds = []string{kinds.EmptyLog, kinds.Missing, kinds.NoFolder}
 
 // adopt prepares the files for reading as they are.
 func (s *opener) adopt(ctx context.Context) error {
@@ -76,7 +77,7 @@ func (s *opener) runRecovery(ctx context.Context) error {
 		return err
 	}
 	s.report = report
-	if s.warned(recovery.KindTakenBack) {
+	if s.warned(kinds.TakenBack) {
 		for _, t := range s.opts.Tables { // a topic may be compacted again
 			if _, err := config.Load(s.fsys, t); err != nil {
 				return err
@@ -85,7 +86,7 @@ func (s *opener) runRecovery(ctx context.Context) error {
 	}
 	s.dispatch = dispatch.New(s.parts, live, live.Offset(), s.opts.Logger)
 	s.dispatch.Reserve = s.reserve
-	claims := derive.Checkpointer{Log: s.log, Index: s.index, Tx: s.tx, Dialect: s.dialect, Live: live}
+	claims := derive.Checkpointer{Log: s.log, Index: s.index, Tx: (*derive.Transactions)(s.tx), Dialect: s.dialect, Live: live}
 	s.checkpoints = &checkpointer{store: s.Store, claims: claims, last: s.parts.Checkpoint}
 	settledIsSaved := s.lastStop != nil && s.lastStop.Settled != nil
 	if settledIsSaved || !report.Unclean { // see progress.Tables.Replay
@@ -144,7 +145,7 @@ func (s *opener) markOpen() (err error) {
 
 // resumedMark returns the mark of the last index file for the store's marker. After a trusted clean stop it reuses the
 // old mark instead of reading the file.
-func (s *opener) resumedMark(h *recovery.Hint) (*index.Mark, error) {
+func (s *opener) resumedMark(h *derive.Positions) (*index.Mark, error) {
 	if s.index != nil && s.report.Trusted {
 		s.index.Resume(h.Index)
 		return h.Index, nil

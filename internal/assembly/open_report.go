@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -24,13 +25,13 @@ func (s *opener) warned(kind string) bool {
 
 // lossKinds are the warnings of recovery after which a consumer misses a message. An ordinary kill leaves none of them.
 var lossKinds = []string{
-	recovery.KindLostPages, recovery.KindLost, recovery.KindMissing, recovery.KindCut, recovery.KindSkipped, recovery.KindHidden,
-	recovery.KindOffsetTwice, recovery.KindUnsafeTopic, recovery.KindNoPrepared, recovery.KindOtherEngine, recovery.KindNotRead, recovery.KindGone,
+	kinds.LostPages, kinds.Lost, kinds.Missing, kinds.Cut, kinds.Skipped, kinds.Hidden,
+	kinds.OffsetTwice, kinds.UnsafeTopic, kinds.NoPrepared, kinds.OtherEngine, kinds.NotRead, kinds.Gone,
 }
 
 // logWarnings tells a program that does not read [Store.Report] of the first loss, and of the first group that was past the end.
 func (s *Store) logWarnings() {
-	if i := slices.IndexFunc(s.report.Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindOffsetPastEnd }); i >= 0 {
+	if i := slices.IndexFunc(s.report.Warnings, func(w recovery.Warning) bool { return w.Kind == kinds.OffsetPastEnd }); i >= 0 {
 		w := s.report.Warnings[i]
 		s.opts.Logger.Warn("a group's offset was past the end of its queue", "file", w.File, "text", w.Text)
 	}

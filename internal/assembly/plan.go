@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -64,6 +65,6 @@ func foreseeGroups(ctx context.Context, dir string, opts Options) ([]recovery.Wa
 	if err != nil {
 		return nil, err
 	}
-	isOther := func(w recovery.Warning) bool { return w.Kind != recovery.KindOffsetPastEnd }
+	isOther := func(w recovery.Warning) bool { return w.Kind != kinds.OffsetPastEnd }
 	return slices.DeleteFunc(s.report.Warnings, isOther), s.Close(ctx)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/statetx"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -67,14 +68,14 @@ func (s *opener) createServices() error {
 		s.removals.Checkpoint(s.SyncLog)
 	}
 	for _, text := range warnings {
-		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindDamagedTable, File: path.Join(recovery.QueueDir, names.CatalogTopic), Text: text})
+		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: kinds.DamagedTable, File: path.Join(recovery.QueueDir, names.CatalogTopic), Text: text})
 	}
 	if err != nil {
 		return err
 	}
 	notices, err := s.compactor.Open(s.report.Unclean, s.shape.positions == nil)
 	for _, n := range notices {
-		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindCompaction, File: n.File, Text: n.Text})
+		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: kinds.Compaction, File: n.File, Text: n.Text})
 	}
 	if err == nil && s.report.Unclean && s.replayPostponed() {
 		err = s.compactor.RepairUndispatched(s.dispatch.Live.Offset(), s.report.LogEnd)

@@ -28,11 +28,11 @@ type shape struct {
 	stateSegment, redoSegment int64
 	engine                    Engine
 	indexSlots, indexEntries  int32
-	compaction                compactlog.Sizes // as chosen, or zeros; existing files outrank them
-	delayLevels               string           // messageDelayLevel, or "" if unknown
-	recordCRC                 bool             // records end with a CRC property
-	positions                 *recovery.Hint   // from the marker, or nil
-	unsure                    bool             // the segment size rests on a single file
+	compaction                compactlog.Sizes  // as chosen, or zeros; existing files outrank them
+	delayLevels               string            // messageDelayLevel, or "" if unknown
+	recordCRC                 bool              // records end with a CRC property
+	positions                 *derive.Positions // from the marker, or nil
+	unsure                    bool              // the segment size rests on a single file
 }
 
 // Default sizes in every line of RocketMQ.

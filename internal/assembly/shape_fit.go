@@ -7,9 +7,9 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // fitSizes chooses the sizes that the options leave open, so that a new store fits into rocketstore.Retention.MaxDisk or a small volume.
@@ -36,7 +36,7 @@ func (s *opener) smallVolume(marker *ownfile.Marker) (bytes int64, small bool) {
 	if hasSize || s.Mode() != Writer {
 		return 0, false
 	}
-	u, err := mappedfile.FolderUsage(s.fsys, recovery.CommitLogDir)
+	u, err := mappedfile.FolderUsage(s.fsys, derive.CommitLogDir)
 	return u.Total, err == nil && u.Total < 2*defaultSegment
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // State is what members must agree on besides the log and the tables.
@@ -153,5 +152,5 @@ func (s *Store) Positions() (synced, dispatched int64) {
 
 // MeasureDisk measures the disk of the log, whatever Retention.Usage says.
 func (s *Store) MeasureDisk() (mappedfile.Usage, error) {
-	return mappedfile.FolderUsage(s.fsys, recovery.CommitLogDir)
+	return mappedfile.FolderUsage(s.fsys, derive.CommitLogDir)
 }

@@ -312,7 +312,7 @@ func (c *truncation) withdrawCheckpoint() error {
 			return err
 		}
 	}
-	if err := c.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: min(c.offset, c.dispatch.Live.Offset())}); err != nil {
+	if err := c.saveMarker(&derive.Positions{LogEnd: -1, LastRecord: -1, Dispatched: min(c.offset, c.dispatch.Live.Offset())}); err != nil {
 		return err
 	}
 	return c.postponed.RunThrough(postponed.Marker)

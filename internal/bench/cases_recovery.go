@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -20,9 +21,9 @@ func recoveryCases(o *Options) []Case {
 		name string
 		gone []string
 	}{
-		{"unclean", []string{recovery.CheckpointFile, marker}},
+		{"unclean", []string{derive.CheckpointFile, marker}},
 		{"checkpointed", nil},
-		{"rebuild", []string{recovery.CheckpointFile, marker, recovery.QueueDir, "index"}},
+		{"rebuild", []string{derive.CheckpointFile, marker, recovery.QueueDir, "index"}},
 	} {
 		cases = append(cases, Case{
 			Name: "recovery/stop=" + stop.name + "/log=short", Ops: 1,

@@ -75,9 +75,9 @@ func TestQueuesThatAKilledBrokerHasNotMadeAreNoFault(t *testing.T) {
 		h.Remove(name)
 	}
 	all := check(t, open(t, h.Dir), checker.Options{})
-	require.Empty(t, kinds(all), "%v", all)
+	require.Empty(t, countKinds(all), "%v", all)
 	h.Remove("abort")
-	require.Positive(t, kinds(check(t, open(t, h.Dir), checker.Options{}))[finding.MissingQueue])
+	require.Positive(t, countKinds(check(t, open(t, h.Dir), checker.Options{}))[finding.MissingQueue])
 }
 
 func TestUnreadableRocksDBQueuesAreAnErrorWithAdvice(t *testing.T) {

@@ -114,7 +114,7 @@ func TestCheckWhyAndLagAgreeOnGroupOffsets(t *testing.T) {
 			s, _ := queuedStore(t, 1, 3)
 			s.put(name, fmt.Appendf(nil, `{"offsetTable":{"TopicA@g":{0:%d}}}`, tt.offset))
 			d := mustOpen(s)
-			require.Equal(t, tt.warnings, kinds(check(t, d, checker.Options{}))[finding.OffsetBeyond], tt)
+			require.Equal(t, tt.warnings, countKinds(check(t, d, checker.Options{}))[finding.OffsetBeyond], tt)
 			figures, err := stat.Run(t.Context(), d, stat.Options{}, func(finding.Finding) {})
 			require.NoError(t, err)
 			require.Equal(t, []stat.GroupLag{{Group: "g", Topic: "TopicA", Offset: tt.offset, End: 3, Lag: tt.lag}}, figures.Lags)

@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -148,13 +149,13 @@ func TestCheckLagPlanAndOpeningAgreeOnAGroupPastTheEnd(t *testing.T) {
 				require.Equal(t, tt.next, offset)
 				require.Equal(t, tt.next, s.put(store, "Orders", 1).QueueOffset)
 			})
-			require.Zero(t, kinds(check(t, open(t, s.dir), checker.Options{}))[finding.OffsetBeyond])
+			require.Zero(t, countKinds(check(t, open(t, s.dir), checker.Options{}))[finding.OffsetBeyond])
 		})
 	}
 }
 
 func pastEnd(all []recovery.Warning) []recovery.Warning {
-	return slices.DeleteFunc(slices.Clone(all), func(w recovery.Warning) bool { return w.Kind != recovery.KindOffsetPastEnd })
+	return slices.DeleteFunc(slices.Clone(all), func(w recovery.Warning) bool { return w.Kind != kinds.OffsetPastEnd })
 }
 
 func TestCheckSeesTheOffsetsThatBatchesHaveSet(t *testing.T) {
@@ -170,6 +171,6 @@ func TestCheckSeesTheOffsetsThatBatchesHaveSet(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, store.Abandon())
 
-	require.Zero(t, kinds(check(t, open(t, s.dir), checker.Options{}))[finding.OffsetBeyond])
+	require.Zero(t, countKinds(check(t, open(t, s.dir), checker.Options{}))[finding.OffsetBeyond])
 	s.with(func(store *rocketstore.Store) { require.Empty(t, pastEnd(store.Report().Warnings)) })
 }

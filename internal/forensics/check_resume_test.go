@@ -77,7 +77,7 @@ func TestAnInterruptedCheckSavesItsProgress(t *testing.T) {
 	require.ErrorIs(t, ended, context.Canceled)
 	require.NotNil(t, last)
 	require.Positive(t, last.Next)
-	require.Empty(t, kinds(check(t, open(t, dir), checker.Options{Resume: last})))
+	require.Empty(t, countKinds(check(t, open(t, dir), checker.Options{Resume: last})))
 }
 
 func TestTheStateOfAnotherStoreIsIgnored(t *testing.T) {
@@ -87,7 +87,7 @@ func TestTheStateOfAnotherStoreIsIgnored(t *testing.T) {
 		var s checker.State
 		require.NoError(t, json.Unmarshal([]byte(saved[len(saved)-1]), &s))
 		var stats checker.Stats
-		require.Empty(t, kinds(check(t, open(t, golden.Unpack(t, other)), checker.Options{Resume: &s, Stats: &stats})))
+		require.Empty(t, countKinds(check(t, open(t, golden.Unpack(t, other)), checker.Options{Resume: &s, Stats: &stats})))
 		require.Zero(t, stats.LogStart)
 	}
 }

@@ -29,8 +29,8 @@ func check(t testing.TB, d *read.Dir, o checker.Options) []finding.Finding {
 	return all
 }
 
-// kinds counts findings of severity warning and error by kind.
-func kinds(all []finding.Finding) map[finding.Kind]int {
+// countKinds counts findings of severity warning and error by kind.
+func countKinds(all []finding.Finding) map[finding.Kind]int {
 	n := map[finding.Kind]int{}
 	for _, f := range all {
 		if f.Severity != finding.Info {
@@ -95,7 +95,7 @@ func TestCheckFindsNothingWrongInGoldenStoresThatAreWhole(t *testing.T) {
 			if want == nil {
 				want = map[finding.Kind]int{}
 			}
-			require.Equal(t, want, kinds(all), "%v", all)
+			require.Equal(t, want, countKinds(all), "%v", all)
 
 			e := golden.Load(t, name)
 			require.Equal(t, int64(len(listed(e))), stats.Records)
@@ -142,7 +142,7 @@ func TestCheckOfStoresThatTheRealProgramRecovered(t *testing.T) {
 			if expect == nil {
 				expect = map[finding.Kind]int{}
 			}
-			require.Equal(t, expect, kinds(check(t, open(t, dir), checker.Options{})))
+			require.Equal(t, expect, countKinds(check(t, open(t, dir), checker.Options{})))
 		})
 	}
 }

@@ -131,7 +131,7 @@ func TestAnExtensionEndsAtItsFirstInvalidUnit(t *testing.T) {
 func TestZerosAtTheEndOfATooLongFileAreNoSkippedUnits(t *testing.T) {
 	h := planted.New(t, golden.Unpack(t, store49))
 	h.Cut(normal, 4000)
-	found := kinds(check(t, open(t, h.Dir), checker.Options{}))
+	found := countKinds(check(t, open(t, h.Dir), checker.Options{}))
 	require.Positive(t, found[finding.WrongSize])
 	require.Zero(t, found[finding.Zeros])
 }

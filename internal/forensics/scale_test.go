@@ -45,7 +45,7 @@ func TestCheckOfManyQueuesDoesNotOpenAFilePerRecord(t *testing.T) {
 	s, _ := queuedStore(t, 100, 600) // more queues than open files, and more units than one read
 	s.MapFS[queue].Data[599*consumequeue.UnitSize+19]++
 	d, opens := countOpens(t, s)
-	require.Equal(t, map[finding.Kind]int{finding.WrongUnit: 1}, kinds(check(t, d, checker.Options{})))
+	require.Equal(t, map[finding.Kind]int{finding.WrongUnit: 1}, countKinds(check(t, d, checker.Options{})))
 	require.InDelta(t, 3, opens[queue], 2)
 }
 

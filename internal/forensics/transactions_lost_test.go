@@ -47,7 +47,7 @@ func TestLostTransactionFilesAreFoundByTheLog(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			h := planted.New(t, golden.Copy(t, good))
 			tt.do(h)
-			found := kinds(check(t, open(t, h.Dir), checker.Options{}))
+			found := countKinds(check(t, open(t, h.Dir), checker.Options{}))
 			require.Equal(t, tt.state, found[finding.MissingState] > 0, "%v", found)
 			require.Equal(t, tt.redo, found[finding.MissingRedo] > 0, "%v", found)
 			_, c := openOnes(t, h.Dir)

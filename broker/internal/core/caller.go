@@ -8,10 +8,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Caller is the sender of one request. [Core.Identify] makes it; any other Caller is refused.
@@ -96,7 +96,7 @@ func (c *Core) Serve(ctx context.Context, who *Caller, handle func() error) (err
 	if !c.follows() {
 		err = handle()
 	} else {
-		err = mappedfile.Guard(recovery.CommitLogDir, handle)
+		err = mappedfile.Guard(derive.CommitLogDir, handle)
 		if who.admitted {
 			err = cmp.Or(c.closedMeanwhile(ctx), err)
 		}

@@ -15,11 +15,11 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Pull is a pull that has passed its checks. One goroutine at a time may use it.
@@ -104,7 +104,7 @@ func (p *Pull) read(ctx context.Context, account *acl.Account, buffer []byte) (p
 	case err != nil:
 		return Pulled{}, err
 	}
-	err = mappedfile.Guard(recovery.CommitLogDir, func() (err error) {
+	err = mappedfile.Guard(derive.CommitLogDir, func() (err error) {
 		pulled, err = p.deliver(ctx, c.originFilterFor(account, get.Topic, p.group), &res, buffer[:0])
 		return cmp.Or(p.fault, err)
 	})

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Limits of one search for messages that an SQL92 filter selects. The time covers slow disks and costly filters.
@@ -83,7 +83,7 @@ func (p *Pull) passUnselected(ctx context.Context) bool {
 	if !p.refill(ctx, &res, p.wish.From) {
 		return res.Status == rocketstore.OffsetOverflowOne // the last search has already passed the message that woke the pull
 	}
-	err := mappedfile.Guard(recovery.CommitLogDir, func() error {
+	err := mappedfile.Guard(derive.CommitLogDir, func() error {
 		next := p.search(ctx, &res, func(int) (added, more bool) { return false, false })
 		p.wish.From, p.passed = next, p.passed || next > p.wish.From
 		return nil

@@ -15,13 +15,12 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Find locates the commit log of the store in dir, from the given directories or else from the store's marker. It returns
 // nil for the store's own folder.
 func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
-	log := &mappedfile.Folder{Name: recovery.CommitLogDir, Dirs: directories(writable), ReadOnly: directories(readOnly)}
+	log := &mappedfile.Folder{Name: derive.CommitLogDir, Dirs: directories(writable), ReadOnly: directories(readOnly)}
 	marker, err := loadMarker(dir)
 	if err != nil {
 		return nil, err
@@ -88,7 +87,7 @@ func Places(dir string, log *mappedfile.Folder) *ownfile.LogPlaces {
 }
 
 // ownLog returns the path of the store's own commitlog folder.
-func ownLog(dir string) string { return filepath.Join(absolute(dir), recovery.CommitLogDir) }
+func ownLog(dir string) string { return filepath.Join(absolute(dir), derive.CommitLogDir) }
 
 // absolute returns an absolute path without resolving symbolic links.
 func absolute(dir string) string {
@@ -147,12 +146,12 @@ func loadMarker(dir string) (_ *ownfile.Marker, err error) {
 
 // wrongLog returns the error for a log that is missing or incomplete.
 func wrongLog(format string, args ...any) error {
-	return &mappedfile.CorruptError{File: recovery.CommitLogDir, Err: remedy.Errorf(format, args...)}
+	return &mappedfile.CorruptError{File: derive.CommitLogDir, Err: remedy.Errorf(format, args...)}
 }
 
 // wrongDirs returns the error for options that do not lead to the log.
 func wrongDirs(format string, args ...any) error {
-	return &remedy.ContradictionError{Option: remedy.LogDirs, File: recovery.CommitLogDir, Err: remedy.Errorf(format, args...)}
+	return &remedy.ContradictionError{Option: remedy.LogDirs, File: derive.CommitLogDir, Err: remedy.Errorf(format, args...)}
 }
 
 // checkLog fails if a log directory is missing or part of the log is elsewhere. Continuing would start an empty log,
@@ -198,7 +197,7 @@ func checkLog(log *mappedfile.Folder, marker *ownfile.Marker, own string) error 
 // deletes a segment, whereas we save the marker after the checkpoint. Our earlier releases replace the marker.
 func anotherHasRun(dir string, marker *ownfile.Marker) bool {
 	stat := func(name string) (fs.FileInfo, error) { return os.Stat(filepath.Join(dir, filepath.FromSlash(name))) }
-	if _, err := stat(recovery.AbortFile); err != nil && marker.Clean != nil && marker.Clean.LogEnd < 0 { // we did not stop it
+	if _, err := stat(layout.Abort); err != nil && marker.Clean != nil && marker.Clean.LogEnd < 0 { // we did not stop it
 		return true
 	}
 	checkpoint, err := stat(derive.CheckpointFile)

@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // chunkSize is how many bytes are read or requested at a time.
@@ -34,7 +33,7 @@ func (l Log) StartOf(offset int64) int64 { return offset - offset%l.SegmentSize 
 
 // FileOf returns the name of the file that holds a physical offset.
 func (l Log) FileOf(offset int64) string {
-	return path.Join(recovery.CommitLogDir, mappedfile.SegmentName(l.StartOf(offset)))
+	return path.Join(derive.CommitLogDir, mappedfile.SegmentName(l.StartOf(offset)))
 }
 
 // ReadAt fills b from a physical offset, within one segment. Pages that the disk cannot read, or that a short file lacks,

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -67,7 +68,7 @@ type fileCopy struct {
 var errGone = errors.New("the file was removed meanwhile")
 
 func (s *copier) copyConfig(ctx context.Context) error {
-	return s.copyTop(ctx, func(name string) bool { return name == recovery.CheckpointFile || name == layout.Config })
+	return s.copyTop(ctx, func(name string) bool { return name == derive.CheckpointFile || name == layout.Config })
 }
 
 // copyDerived copies everything else but the log.

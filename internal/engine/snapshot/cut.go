@@ -9,7 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
-	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // cut removes incomplete units and pointers past the log from the copies. It leaves a cleanly stopped store
@@ -43,7 +43,7 @@ func (s *copier) cutUnits(name string, used int64) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	size := consumequeue.UnitSize
-	if strings.HasPrefix(name, recovery.BatchQueueDir+"/") {
+	if strings.HasPrefix(name, derive.BatchQueueDir+"/") {
 		size = consumequeue.BatchUnitSize
 	}
 	buf := make([]byte, 512*size)

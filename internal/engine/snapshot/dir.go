@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Home is where the operating system has a store.
@@ -23,7 +23,7 @@ type Home struct {
 
 // path returns a file's path in the store.
 func (h Home) path(name string) string {
-	if base, ok := strings.CutPrefix(name, recovery.CommitLogDir+"/"); ok {
+	if base, ok := strings.CutPrefix(name, derive.CommitLogDir+"/"); ok {
 		for _, dir := range h.Logs {
 			p := filepath.Join(dir, base)
 			if _, err := os.Lstat(p); err == nil {

@@ -11,9 +11,9 @@ import (
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // maxHeld limits the segments that are open at once.
@@ -166,8 +166,8 @@ func (s *copier) copyLog(ctx context.Context) error {
 	case len(h.segments) > 0:
 		return s.copySegments(ctx, h)
 	}
-	if entries, err := s.from.FS().ReadDir(recovery.CommitLogDir); err == nil && len(entries) == 0 {
-		return s.to.Mkdir(recovery.CommitLogDir)
+	if entries, err := s.from.FS().ReadDir(derive.CommitLogDir); err == nil && len(entries) == 0 {
+		return s.to.Mkdir(derive.CommitLogDir)
 	}
 	return nil
 }

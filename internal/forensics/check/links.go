@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -34,7 +35,7 @@ func reportingLinks(d *read.Dir, report func(finding.Finding)) *read.Dir {
 func linkProblem(d *read.Dir, name string) string {
 	top, _, below := strings.Cut(name, "/")
 	inStructure := slices.Contains([]string{derive.CommitLogDir, derive.QueueDir, derive.ExtensionDir, derive.BatchQueueDir, derive.IndexDir, derive.TransactionDir}, top)
-	isOpened := inStructure || slices.Contains([]string{derive.ConfigDir, derive.CheckpointFile, recovery.AbortFile, recovery.LockFile}, top)
+	isOpened := inStructure || slices.Contains([]string{derive.ConfigDir, derive.CheckpointFile, layout.Abort, recovery.LockFile}, top)
 	switch {
 	case inStructure && below:
 		return "is a symbolic link, which opening for writing refuses or skips"

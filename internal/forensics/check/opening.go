@@ -24,15 +24,15 @@ func (c *checker) zeroRules(segmentSize int64) *derive.ZeroRules {
 
 // checkPlaces reports the wrong type of file in a place that opening writes. Other parts check the tables themselves.
 func checkPlaces(d *read.Dir, report func(finding.Finding)) {
-	names := []string{recovery.LockFile, recovery.AbortFile, layout.Marker, layout.Ends}
+	names := []string{recovery.LockFile, layout.Abort, layout.Marker, layout.Ends}
 	entries, _ := d.List(derive.ConfigDir) // the check of the tables reports an error
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name, ".json.bak") || strings.HasSuffix(e.Name, ".json.tmp") {
 			names = append(names, derive.ConfigDir+"/"+e.Name)
 		}
 	}
-	if info, err := fs.Stat(d.FS, recovery.LostAndFound); err == nil && !info.IsDir() {
-		report(finding.Finding{Kind: finding.ForeignFile, Severity: finding.Error, File: recovery.LostAndFound, Text: "a file instead of a folder"})
+	if info, err := fs.Stat(d.FS, derive.LostAndFound); err == nil && !info.IsDir() {
+		report(finding.Finding{Kind: finding.ForeignFile, Severity: finding.Error, File: derive.LostAndFound, Text: "a file instead of a folder"})
 	}
 	for _, name := range names {
 		if info, err := fs.Stat(d.FS, name); err == nil && !info.Mode().IsRegular() {

@@ -1,6 +1,6 @@
 package finding
 
-import "github.com/rocketstore/rocketstore/recovery"
+import "github.com/rocketstore/rocketstore/internal/text/kinds"
 
 // The kinds that only a check reports. Most are contradictions between two structures.
 const (
@@ -127,4 +127,4 @@ const (
 )
 
 // LostEnd is the kind of finding for a log that was once longer. Opening uses the same name.
-const LostEnd Kind = recovery.KindMissing
+const LostEnd Kind = kinds.Missing

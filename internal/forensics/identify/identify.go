@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
@@ -333,7 +332,7 @@ func (s *survey) transactions(ctx context.Context) error {
 func (s *survey) line(ctx context.Context) error {
 	id, err := s.dir.Line()
 	if err != nil {
-		id = &recovery.Identity{Line: dialect.V49().Name, Why: "the evidence could not be read"}
+		id = &derive.Identity{Line: dialect.V49().Name, Why: "the evidence could not be read"}
 		if err := s.handleError(ctx, ".", err); err != nil {
 			return err
 		}

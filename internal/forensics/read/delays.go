@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/unitfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // waitingUnits reads the delivery times of delayed messages from existing queue units, so that a rebuild keeps them.
@@ -86,7 +86,7 @@ func (w *waitingUnits) due(r *commitlog.Record) (int64, bool) {
 	if w.deriver.GuessesLevel(r.QueueID) && !w.warned[r.QueueID] {
 		w.warned[r.QueueID] = true
 		dir := path.Join(derive.QueueDir, names.ScheduleTopic, strconv.Itoa(int(r.QueueID)))
-		w.report(finding.Finding{Kind: recovery.KindDelayLevels, Severity: finding.Warning, File: dir, Text: w.deriver.GuessText(r.QueueID)})
+		w.report(finding.Finding{Kind: kinds.DelayLevels, Severity: finding.Warning, File: dir, Text: w.deriver.GuessText(r.QueueID)})
 	}
 	return 0, false
 }

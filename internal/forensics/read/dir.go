@@ -18,7 +18,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // ErrNoStore means that a directory contains none of a store's files.
@@ -34,7 +33,7 @@ type Dir struct {
 	storefs.Tree
 
 	// line detects, on first use, which line of RocketMQ wrote the store.
-	line func() (*recovery.Identity, error)
+	line func() (*derive.Identity, error)
 	// keepsStates detects, on first use, whether the store should have a state table although its folder is missing.
 	keepsStates func() bool
 	// openDLedger opens the DLedger log on first use. It returns nil if there is none.

@@ -9,18 +9,17 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Line returns the line of RocketMQ that wrote the store. It examines the store only once.
-func (d *Dir) Line() (*recovery.Identity, error) { return d.line() }
+func (d *Dir) Line() (*derive.Identity, error) { return d.line() }
 
 // findLine detects which line wrote the store. Like opening, it uses a sample of the files and the store's marker.
-func (d *Dir) findLine() (*recovery.Identity, error) {
+func (d *Dir) findLine() (*derive.Identity, error) {
 	marker := d.Marker()
 	_, unknown := dialect.Parse(marker.Dialect)
 	if d.HasPushdown() && unknown == nil { // the uploader has examined the files
-		return &recovery.Identity{Line: marker.Dialect, Why: "the backup says so", Certain: true}, nil
+		return &derive.Identity{Line: marker.Dialect, Why: "the backup says so", Certain: true}, nil
 	}
 	_, usesRocksDB := d.FS.(*plainView)
 	d = d.Stored()
@@ -40,14 +39,14 @@ func (d *Dir) findLine() (*recovery.Identity, error) {
 }
 
 // LineBestEffort always returns a line, detected from the readable files, together with any read error.
-func (d *Dir) LineBestEffort() (*recovery.Identity, error) {
+func (d *Dir) LineBestEffort() (*derive.Identity, error) {
 	id, err := d.Line()
 	if err == nil {
 		return id, nil
 	}
 	id, again := derive.Identify(d.Stored().Lenient())
 	if again != nil {
-		id = &recovery.Identity{Line: dialect.V49().Name} // the default
+		id = &derive.Identity{Line: dialect.V49().Name} // the default
 	}
 	return id, err
 }

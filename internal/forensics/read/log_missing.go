@@ -31,7 +31,7 @@ func (d *Dir) MissingLog(ctx context.Context) (finding.Finding, bool) {
 	witness := d.refersToLog(ctx, start)
 	if witness == "" {
 		checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
-		witness = lostlog.Log{HasSegments: len(segs) > 0, Start: start}.Witness(d.Mapped(), checkpoint)
+		witness = lostlog.Log{HasSegments: len(segs) > 0, Start: start}.Witness(d.Mapped(), checkpoint.Physic)
 	}
 	if witness == "" {
 		return finding.Finding{}, false

@@ -19,7 +19,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // rocksQueues is the database of queues. Numbers are big-endian, and the byte 01 separates the fields of a key.
@@ -149,7 +148,7 @@ func (r *rocksQueues) withUnflushed(d *Dir) (*viewNode, error) {
 	}
 	defer release()
 	queues := maps.Clone(r.queues)
-	add := func(p recovery.Placement) error {
+	add := func(p derive.Placement) error {
 		if r.onlyLight && !names.IsLight(string(p.Topic)) {
 			return nil
 		}

@@ -11,12 +11,12 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
-	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 )
 
 // reportOfQueues reports a finding of the queue sink. A gap for which the source already has a filler or a claim is no new loss.
 func (b *builder) reportOfQueues(f finding.Finding) {
-	if id, err := strconv.ParseInt(path.Base(f.File), 10, 32); err == nil && f.Kind == recovery.KindHole {
+	if id, err := strconv.ParseInt(path.Base(f.File), 10, 32); err == nil && f.Kind == kinds.Hole {
 		topic := path.Base(path.Dir(f.File))
 		u, ok, err := b.dir.UnitAt(topic, int32(id), f.Offset/consumequeue.UnitSize)
 		inSource := ok && err == nil
@@ -24,7 +24,7 @@ func (b *builder) reportOfQueues(f finding.Finding) {
 			return
 		}
 	}
-	if f.Kind == recovery.KindFalseClaim { // the result is right
+	if f.Kind == kinds.FalseClaim { // the result is right
 		return
 	}
 	b.report(f)

@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Tree reads the files of a store. It keeps no file open between calls.
@@ -20,7 +20,7 @@ type Tree struct {
 }
 
 // Clean reports whether the store was stopped cleanly. If not, a broker is running on it or was killed.
-func (t Tree) Clean() bool { return !t.Exists(recovery.AbortFile) }
+func (t Tree) Clean() bool { return !t.Exists(layout.Abort) }
 
 // Entry is a folder entry with symbolic links resolved.
 type Entry struct {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Full reports that puts are refused because too much of the disk is in use. It matches syscall.ENOSPC.
@@ -31,7 +31,7 @@ func (r *Retainer) Usage() (mappedfile.Usage, error) {
 	if usage := r.Rules().Usage; usage != nil {
 		return usage()
 	}
-	return mappedfile.FolderUsage(r.files.FS, recovery.CommitLogDir)
+	return mappedfile.FolderUsage(r.files.FS, derive.CommitLogDir)
 }
 
 func (r *Retainer) warnOfUnknownUse() {

@@ -3,7 +3,6 @@ package derive
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"path"
 	"time"
 
@@ -15,26 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Checkpoint is the content of the checkpoint file. Times are store times in milliseconds.
-type Checkpoint struct {
-	Physic, Logics, Index        int64
-	MasterFlushed, ConfirmOffset int64
-	// Dispatched is the physical offset from which RocketMQ 5.5 fills the queues after a crash, or 0. It counts only with Logics.
-	Dispatched int64
-}
-
-// AppendTo appends the 40 bytes of the fields before Dispatched to b.
-func (c Checkpoint) AppendTo(b []byte) []byte {
-	for _, v := range []int64{c.Physic, c.Logics, c.Index, c.MasterFlushed, c.ConfirmOffset} {
-		b = binary.BigEndian.AppendUint64(b, uint64(v))
-	}
-	return b
-}
-
-// Min returns the store time up to which log and queues are known to be durable, minus the dialect's margin.
-func (c Checkpoint) Min(d *dialect.Dialect) int64 {
-	return max(0, min(c.Physic, c.Logics)-d.CheckpointMargin)
-}
+// Checkpoint is recovery.Checkpoint, which explains the fields and has the codec.
+type Checkpoint struct{ Physic, Logics, Index, MasterFlushed, ConfirmOffset, Dispatched int64 }
 
 // Checkpointer decides what the checkpoint file and the marker claim, for a Store, a recovery.Session and recovery itself.
 //

@@ -27,7 +27,8 @@ type Log struct {
 }
 
 // Witness returns a file that shows that the log should have records, or "". Unreadable files claim nothing.
-func (l Log) Witness(fsys mappedfile.FS, checkpoint derive.Checkpoint) string {
+// syncedAt is the store time up to which the checkpoint file calls the log durable.
+func (l Log) Witness(fsys mappedfile.FS, syncedAt int64) string {
 	marker, err := derive.LoadMarker(fsys)
 	if err == nil && marker.Clean != nil {
 		stop := marker.Clean
@@ -42,7 +43,7 @@ func (l Log) Witness(fsys mappedfile.FS, checkpoint derive.Checkpoint) string {
 	if l.HasSegments { // the other signs do not show whether their records have expired
 		return ""
 	}
-	if checkpoint.Physic > 0 {
+	if syncedAt > 0 {
 		return layout.Checkpoint
 	}
 	if begun, _ := safefile.Exists(fsys, layout.Begun); begun {

@@ -7,7 +7,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -55,7 +58,7 @@ func (x *trial) repairAt(h *home, at int64, reuse bool) *home {
 func (x *trial) damage(fsys mappedfile.FS, at int64) {
 	const lastByteOfMagic, lastByteOfCRC = 7, 11
 	within := at % x.Options.SegmentSize
-	f := must(fsys.OpenFile(path.Join(recovery.CommitLogDir, mappedfile.SegmentName(at-within)), os.O_RDWR, 0))
+	f := must(fsys.OpenFile(path.Join(derive.CommitLogDir, mappedfile.SegmentName(at-within)), os.O_RDWR, 0))
 	b, place := make([]byte, x.Options.SegmentSize-within), int64(lastByteOfCRC)
 	must(f.ReadAt(b, within))
 	if len(must(commitlog.Decode(b)).Body) == 0 { // nobody checks its CRC
@@ -63,7 +66,7 @@ func (x *trial) damage(fsys mappedfile.FS, at int64) {
 	}
 	must(f.WriteAt([]byte{b[place] ^ 1}, within+place))
 	check(f.Close())
-	check(safefile.Replace(fsys, recovery.AbortFile, nil, 0o640))
+	check(safefile.Replace(fsys, layout.Abort, nil, 0o640))
 }
 
 // recoverCut damages the record at the cut, and recovers as after a crash, unless the plan announces a loss.
@@ -75,7 +78,7 @@ func (x *trial) recoverCut() *home {
 	plan, _, err := rocketstore.Plan(x.ctx, "", o)
 	check(err)
 	for _, w := range plan.Warnings {
-		if w.Kind == recovery.KindGone {
+		if w.Kind == kinds.Gone {
 			x.facts[says] += w.Text + "; "
 		}
 	}

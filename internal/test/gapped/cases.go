@@ -17,6 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -126,8 +128,8 @@ func (s *Store) Recover(choice recovery.OnDamage) *Store {
 
 // Kill makes the store look as if its writer was killed before its first checkpoint.
 func (s *Store) Kill() *Store {
-	require.NoError(s.tb, os.WriteFile(filepath.Join(s.Dir, recovery.AbortFile), nil, 0o600))
-	return s.remove(recovery.CheckpointFile).remove("config/rocketstore.json")
+	require.NoError(s.tb, os.WriteFile(filepath.Join(s.Dir, layout.Abort), nil, 0o600))
+	return s.remove(derive.CheckpointFile).remove("config/rocketstore.json")
 }
 
 func (s *Store) remove(name string) *Store {

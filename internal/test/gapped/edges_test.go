@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/gapped"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -112,7 +113,7 @@ func TestRecoveryThatStoppedAfterFillingTheLogIsCompleted(t *testing.T) {
 func TestSegmentThatComesBackReplacesItsFillers(t *testing.T) {
 	longtest.Only(t)
 	s := gapped.Whole(t).Damage().Skip().Recover(recovery.Skip)
-	name := filepath.Join(s.Dir, recovery.CommitLogDir, mappedfile.SegmentName(gapped.SegmentSize))
+	name := filepath.Join(s.Dir, derive.CommitLogDir, mappedfile.SegmentName(gapped.SegmentSize))
 	segment, err := os.ReadFile(name)
 	require.NoError(t, err)
 	all := slices.Clone(s.Messages)

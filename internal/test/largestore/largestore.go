@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -159,7 +160,7 @@ func (g *generator) makeRoom(size int64) (err error) {
 	}
 	switch {
 	case g.segment == nil:
-		g.segment, err = g.create(recovery.CommitLogDir, g.end, g.SegmentSize)
+		g.segment, err = g.create(derive.CommitLogDir, g.end, g.SegmentSize)
 	case len(g.pending) >= writeSize:
 		err = g.flush()
 	}

@@ -11,13 +11,13 @@ import (
 )
 
 // kindName matches the definition of a kind of warning, notice or refusal.
-var kindName = regexp.MustCompile(`(?m)^\t(?:Kind\w+|ForeignFile|EmptySegment|ShortSegment|Gap|BackupUsed)\s+= "([^"]+)"|^const BackupUsed = "([^"]+)"`)
+var kindName = regexp.MustCompile(`(?m)^\t[A-Z]\w+\s+= "([^"]+)"|^const BackupUsed = "([^"]+)"`)
 
 func TestRecoveryDocNamesEveryKind(t *testing.T) {
 	doc, err := os.ReadFile(filepath.Join(root, "docs", "tools", "recovery.md"))
 	require.NoError(t, err)
 	named := 0
-	for _, file := range []string{"recovery/report.go", "mappedfile/notice.go", "config/load.go"} {
+	for _, file := range []string{"internal/text/kinds/kinds.go", "mappedfile/notice.go", "config/load.go"} {
 		text, err := os.ReadFile(filepath.Join(root, file))
 		require.NoError(t, err)
 		for _, m := range kindName.FindAllStringSubmatch(string(text), -1) {

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -145,7 +146,7 @@ func (w *world) recoveryCut() (gone []string) {
 	d, _, err := rocketstore.Plan(w.ctx, "", &o)
 	check(err)
 	for _, warning := range d.Warnings {
-		if warning.Kind == recovery.KindGone {
+		if warning.Kind == kinds.Gone {
 			gone = append(gone, warning.Text)
 		}
 	}

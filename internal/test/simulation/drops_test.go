@@ -5,7 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 )
 
 // droppedQueue is the queue that DropQueue removes. Only a replica calls that, so no service of the store writes to this queue.
@@ -126,7 +126,7 @@ func (w *world) refusesUndelete() bool {
 	o.FS, o.Recovery.Undelete = &disk{power: w.disk.power, boot: w.disk.boot}, []string{droppedQueue.topic}
 	d, _, err := rocketstore.Plan(w.ctx, "", &o)
 	check(err)
-	return d.Refused != nil && d.Refused.Kind == recovery.KindDeletedTopic
+	return d.Refused != nil && d.Refused.Kind == kinds.DeletedTopic
 }
 
 // feed appends a piece of the log to a replica, and drops the queue where the master has done so.

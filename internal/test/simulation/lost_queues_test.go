@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -58,7 +59,7 @@ func (w *world) loseQueues() {
 	// After a crash, opening finds a lost idle queue by the sum of all ends. A saved end stands in for the queue's files there, and
 	// hides the loss. The manual tells the operator to remove the checkpoint too.
 	if !m.clean && files[name].Mode.IsDir() && len(saved.All()) > 0 {
-		w.remove(recovery.CheckpointFile)
+		w.remove(derive.CheckpointFile)
 	}
 	m.troubles++
 	m.ends.everLost = true

@@ -16,7 +16,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -85,15 +87,15 @@ func (w *world) damageAndRepair() {
 // readAllNextTime makes the next opening find the damage.
 func (w *world) readAllNextTime(choice recovery.OnDamage) {
 	w.say("the next opening reads the whole log, with OnDamage %d", choice)
-	writeFile(w.disk.power, recovery.AbortFile, nil)
-	w.remove(recovery.CheckpointFile)
+	writeFile(w.disk.power, layout.Abort, nil)
+	w.remove(derive.CheckpointFile)
 	w.model.onDamage = choice
 }
 
 // damage changes a byte of a record's body, or zeroes the whole record.
 func (w *world) damage(r *record) {
 	at := r.PhysicalOffset % w.shape.SegmentSize
-	name := path.Join(recovery.CommitLogDir, mappedfile.SegmentName(r.PhysicalOffset-at))
+	name := path.Join(derive.CommitLogDir, mappedfile.SegmentName(r.PhysicalOffset-at))
 	b := readFile(w.disk.power, name)
 	end := int(at) + int(r.Size) - len(r.Properties) - len(r.Topic) - 3 // of the body
 	if len(r.Body) > 0 && w.oneIn(2) {
@@ -197,7 +199,7 @@ func (w *world) rebuild() {
 	}
 	if w.oneIn(2) {
 		r := pick(w, live...)
-		folders := []string{recovery.IndexDir, recovery.CheckpointFile, "transaction", timerindex.CacheFile, catalog.CacheFile}
+		folders := []string{recovery.IndexDir, derive.CheckpointFile, "transaction", timerindex.CacheFile, catalog.CacheFile}
 		if r.SysFlag.Queued() {
 			folders = append(folders, path.Join(recovery.QueueDir, string(r.Topic), strconv.Itoa(int(r.QueueID))))
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -264,10 +265,10 @@ func (w *world) checkReview(s *rocketstore.Store, p pastEnd, holds bool) {
 	at, _ := s.ConsumerOffset(p.topic, strayGroup, p.id)
 	info, _ := s.Queue(p.topic, p.id)
 	warns := slices.ContainsFunc(report.Warnings, func(warning recovery.Warning) bool {
-		return warning.Kind == recovery.KindOffsetPastEnd && warning.To == p.offset
+		return warning.Kind == kinds.OffsetPastEnd && warning.To == p.offset
 	})
 	whole := !report.Unclean && report.LogStart == 0 && !slices.ContainsFunc(report.Warnings, func(warning recovery.Warning) bool {
-		return warning.Kind != recovery.KindOffsetPastEnd
+		return warning.Kind != kinds.OffsetPastEnd
 	})
 	mayHaveRead := report.Unclean && report.LogEnd > 0 && !p.far
 	_, logEnd := s.Bounds()

@@ -140,7 +140,7 @@ func (w *workshop) runRocketMQ(at, queueOffset, now int64, crashes bool) {
 	fsys := ostest.OpenDir(w, w.dir, nil)
 	require.NoError(w, recovery.WriteCheckpoint(fsys, recovery.Checkpoint{Physic: now, Logics: now}, 0o600))
 	if !crashes {
-		require.NoError(w, fsys.Remove(recovery.AbortFile))
+		require.NoError(w, fsys.Remove(layout.Abort))
 	}
 }
 

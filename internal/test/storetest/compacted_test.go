@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // warningsOnOpening returns the texts of one kind of warning.
@@ -35,15 +35,15 @@ func warningsOnOpening(t *testing.T, dir, kind string, readOnly bool) string {
 
 func TestOpeningWarnsOfPartsThatAreNotRead(t *testing.T) {
 	for _, readOnly := range []bool{true, false} {
-		require.Empty(t, warningsOnOpening(t, golden.Unpack(t, golden.Compacted), recovery.KindCompaction, readOnly))
-		require.Empty(t, warningsOnOpening(t, golden.UnpackMode(t, "default-5.5.0"), recovery.KindNotRead, readOnly))
+		require.Empty(t, warningsOnOpening(t, golden.Unpack(t, golden.Compacted), kinds.Compaction, readOnly))
+		require.Empty(t, warningsOnOpening(t, golden.UnpackMode(t, "default-5.5.0"), kinds.NotRead, readOnly))
 	}
 }
 
 func TestAReadOnlyOpeningWarnsOfAMissingLog(t *testing.T) {
 	dir := golden.Unpack(t, planted.Store49)
 	planted.New(t, dir).Move("commitlog", "old")
-	require.Contains(t, warningsOnOpening(t, dir, recovery.KindEmptyLog, true), "the folder old looks like the log: open with LogDirs DIR/old")
+	require.Contains(t, warningsOnOpening(t, dir, kinds.EmptyLog, true), "the folder old looks like the log: open with LogDirs DIR/old")
 }
 
 func TestEveryKindOfPutToACompactedTopicNeedsAKey(t *testing.T) {

@@ -27,10 +27,12 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -136,7 +138,7 @@ func (p *prices) checkPostponedRebuild(start int64) {
 	require.NoError(t, err)
 	defer func() { _ = s.Abandon() }()
 	require.Zero(t, s.Report().Dispatched, "the replay is postponed")
-	require.Empty(t, textOfWarnings(s, recovery.KindCompaction))
+	require.Empty(t, textOfWarnings(s, kinds.Compaction))
 }
 
 func TestAnErasedCopyLosesTheChecksumOfItsText(t *testing.T) {
@@ -250,7 +252,7 @@ func TestATornCopyIsMendedAlthoughAFullDiskPostponesTheReplay(t *testing.T) {
 	require.NoError(t, err)
 	_, err = f.WriteAt(make([]byte, 4), int64(bytes.Index(want, []byte("tagk2"))))
 	require.NoError(t, errors.Join(err, f.Close(), p.disk.Remove("consumequeue"+file), p.disk.Remove(queue)))
-	require.NoError(t, errors.Join(p.disk.Remove(recovery.CheckpointFile), recovery.MarkOpen(p.disk, dialect.V49(), 0o640)))
+	require.NoError(t, errors.Join(p.disk.Remove(derive.CheckpointFile), recovery.MarkOpen(p.disk, dialect.V49(), 0o640)))
 
 	disk, o := crashfs.New(p.disk), *p.opts
 	disk.Fail(crashfs.OpMkdir, queue, syscall.ENOSPC)

@@ -18,6 +18,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -55,9 +57,9 @@ func openAnyhow(o *rocketstore.Options, n *tally) (*rocketstore.Store, error) {
 	n.add(tally{refused: map[string]int{refused.Kind: 1}})
 	forced := *o
 	switch refused.Kind {
-	case recovery.KindDamage:
+	case kinds.Damage:
 		forced.Recovery.OnDamage = recovery.CutAndKeep
-	case recovery.KindEmptyLog:
+	case kinds.EmptyLog:
 		forced.Recovery.StartAnew = true
 	}
 	return rocketstore.Open("", &forced)
@@ -185,7 +187,7 @@ func (h *history) checkLostAndFound(o *rocketstore.Options, before map[string]st
 	}
 	var aside strings.Builder
 	for name, b := range after {
-		if strings.HasPrefix(name, recovery.LostAndFound) {
+		if strings.HasPrefix(name, derive.LostAndFound) {
 			aside.WriteString(b)
 		}
 	}

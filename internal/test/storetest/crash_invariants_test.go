@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // check compares all that a store shows with the model of its log.
@@ -73,7 +73,7 @@ func sameQueue(s *rocketstore.Store, k queueKey, want []*commitlog.Record) error
 
 // sameTags checks the tags codes of the units against the records.
 func sameTags(s *rocketstore.Store, k queueKey, want []*commitlog.Record) error {
-	if k.topic == recovery.ScheduleTopic || len(want) == 0 {
+	if k.topic == names.ScheduleTopic || len(want) == 0 {
 		return nil
 	}
 	at := 0

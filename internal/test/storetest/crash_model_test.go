@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // wanted is a record that an operation should append.
@@ -120,12 +119,12 @@ func (m *model) givenOut() map[queueKey]int64 {
 	waiting := int64(0)
 	for _, w := range m.doing {
 		given[queueKey{w.topic, w.queue}]++
-		if w.topic == recovery.ScheduleTopic {
+		if w.topic == names.ScheduleTopic {
 			waiting++
 		}
 	}
 	for i := range m.records {
-		if string(m.records[i].Topic) == recovery.ScheduleTopic {
+		if string(m.records[i].Topic) == names.ScheduleTopic {
 			waiting++
 		}
 	}
@@ -183,7 +182,7 @@ func delivered(log []commitlog.Record, r *commitlog.Record) error {
 
 // deliveryOf returns the record that delivers a waiting message.
 func deliveryOf(r *commitlog.Record) (wanted, bool) {
-	if string(r.Topic) != recovery.ScheduleTopic {
+	if string(r.Topic) != names.ScheduleTopic {
 		return wanted{}, false
 	}
 	p := message.Properties(r.Properties).Map()

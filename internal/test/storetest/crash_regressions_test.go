@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -192,7 +193,7 @@ func TestPagesLostInAPowerCutEndTheLog(t *testing.T) {
 	require.NoError(t, err)
 	left := len(bodies(t, s, "T", 0))
 	require.Less(t, left, 10)
-	require.Contains(t, fmt.Sprint(s.Report().Warnings), recovery.KindLostPages)
+	require.Contains(t, fmt.Sprint(s.Report().Warnings), kinds.LostPages)
 	_, end := s.Bounds()
 	r, err := s.Put(t.Context(), msg("T", 0, "next", "", ""))
 	require.NoError(t, err)
@@ -229,7 +230,7 @@ func TestDamageThatNoPowerCutLeavesNeedsAChoice(t *testing.T) {
 			_, err := rocketstore.Open("", &rocketstore.Options{FS: fsys})
 			var refused *recovery.RefusedError
 			require.ErrorAs(t, err, &refused)
-			require.Equal(t, recovery.KindDamage, refused.Kind)
+			require.Equal(t, kinds.Damage, refused.Kind)
 		})
 	}
 }

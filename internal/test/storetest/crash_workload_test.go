@@ -20,7 +20,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // errPowerOff ends a history: the power is off.
@@ -358,7 +357,7 @@ func (h *history) putDelayed() error {
 	with(m, message.PropertyDelay, strconv.Itoa(level))
 	w := plain(m)
 	w.props[message.PropertyRealTopic], w.props[message.PropertyRealQueueID] = m.Topic, strconv.Itoa(int(m.QueueID))
-	w.topic, w.queue = recovery.ScheduleTopic, int32(level-1)
+	w.topic, w.queue = names.ScheduleTopic, int32(level-1)
 	return h.do("put delayed", []wanted{w}, func() (bool, error) {
 		_, err := h.store.Put(context.Background(), m)
 		return h.acknowledged(), err

@@ -14,6 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -46,7 +48,7 @@ func withOwnLevels(t *testing.T, line string, clean bool) (dir string, due []int
 }
 
 func levelFile(dir string) string {
-	return filepath.Join(dir, "consumequeue", recovery.ScheduleTopic, "2", mappedfile.SegmentName(0))
+	return filepath.Join(dir, "consumequeue", names.ScheduleTopic, "2", mappedfile.SegmentName(0))
 }
 
 // dueTimes opens a store as a tool does, and returns the delivery times in the queue of level 3.
@@ -55,7 +57,7 @@ func dueTimes(t *testing.T, dir string, o rocketstore.Options) (due []int64, war
 	o.HoldDelayed, o.NoIndex = true, true
 	s := open(t, dir, &o)
 	for _, w := range s.Report().Warnings {
-		warned = warned || w.Kind == recovery.KindDelayLevels
+		warned = warned || w.Kind == kinds.DelayLevels
 	}
 	require.NoError(t, s.Close(t.Context()))
 	b, err := os.ReadFile(levelFile(dir))

@@ -19,10 +19,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
@@ -445,7 +445,7 @@ func TestDamagedSavedEndsAreReported(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "config/rocketstoreQueues.json"), []byte("{"), 0o600))
 	s := open(t, dir, nil)
 	require.Len(t, s.Report().Warnings, 1)
-	require.Equal(t, recovery.KindIdleQueues, s.Report().Warnings[0].Kind)
+	require.Equal(t, kinds.IdleQueues, s.Report().Warnings[0].Kind)
 	require.Equal(t, "config/rocketstoreQueues.json", s.Report().Warnings[0].File)
 	require.NoError(t, s.Close(t.Context()))
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -54,7 +55,7 @@ func TestAFlippedBitOutsideOfTheBodyHarmsNoOtherMessage(t *testing.T) {
 			remove(t, h.path("config"))
 			s, err := rocketstore.Open(dir, &h.opts)
 			if refused, ok := errors.AsType[*recovery.RefusedError](err); ok {
-				require.Equal(t, recovery.KindDamage, refused.Kind, "byte %d, bit %x, queues %v", i, bit, queues)
+				require.Equal(t, kinds.Damage, refused.Kind, "byte %d, bit %x, queues %v", i, bit, queues)
 				continue
 			}
 			require.NoError(t, err, "byte %d, bit %x, queues %v", i, bit, queues)

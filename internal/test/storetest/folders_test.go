@@ -26,6 +26,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/sys/invariant"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -244,7 +245,7 @@ func TestACopyWithTwinsIsReadWholeAndNeverWritten(t *testing.T) {
 				_, err := rocketstore.Open("", o)
 				var refused *recovery.RefusedError
 				require.ErrorAs(t, err, &refused)
-				require.Equal(t, recovery.KindNoFolder, refused.Kind)
+				require.Equal(t, kinds.NoFolder, refused.Kind)
 				require.ErrorContains(t, err, twinsText)
 				o.ReadOnly = true
 				requireLinuxTopics(t, open(t, "", o))

@@ -17,10 +17,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // putSeven puts seven messages into T/0, and returns their bodies.
@@ -108,21 +108,21 @@ func TestAGroupPastTheEndSkipsNoLaterMessage(t *testing.T) {
 
 				o.ReadOnly, o.Recovery.StartAnew = true, c.name == "a lost log"
 				reader := open(t, dir, o)
-				require.Contains(t, textOfWarnings(reader, recovery.KindOffsetPastEnd), c.warning)
+				require.Contains(t, textOfWarnings(reader, kinds.OffsetPastEnd), c.warning)
 				at, _ := reader.ConsumerOffset("T", "G", 0)
 				require.Equal(t, c.next, at)
 				require.NoError(t, reader.Close(t.Context()))
 
 				o.ReadOnly, o.HoldDelayed = false, tool
 				s = open(t, dir, o)
-				require.Contains(t, textOfWarnings(s, recovery.KindOffsetPastEnd), "group G has read T/0")
+				require.Contains(t, textOfWarnings(s, kinds.OffsetPastEnd), "group G has read T/0")
 				sent := putSeven(t, s)
 				require.Equal(t, sent, unreadByG(t, s))
 				require.NoError(t, s.Sync())
 				require.NoError(t, s.Abandon())
 
 				s = open(t, dir, o)
-				require.Empty(t, textOfWarnings(s, recovery.KindOffsetPastEnd))
+				require.Empty(t, textOfWarnings(s, kinds.OffsetPastEnd))
 				require.Equal(t, sent, unreadByG(t, s))
 				info, _ := s.Queue("T", 0)
 				require.Equal(t, c.next+7, info.Max)

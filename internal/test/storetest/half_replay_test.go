@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -22,7 +23,7 @@ import (
 // openWithoutHalves opens a store whose half topic has lost its queue, on a disk without room for that. It then makes room.
 func openWithoutHalves(t *testing.T, fsys *memfs.FS, meanwhile func(*rocketstore.Store)) (*rocketstore.Store, *crashfs.FS) {
 	const queue = recovery.QueueDir + "/" + names.HalfTopic
-	require.NoError(t, errors.Join(safefile.RemoveAll(fsys, queue), fsys.Remove(recovery.CheckpointFile)))
+	require.NoError(t, errors.Join(safefile.RemoveAll(fsys, queue), fsys.Remove(derive.CheckpointFile)))
 	disk := crashfs.New(fsys)
 	disk.Fail(crashfs.OpMkdir, queue, syscall.ENOSPC)
 	s := open(t, "", heldOn(disk))

@@ -14,7 +14,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -71,7 +73,7 @@ func TestOpeningAndCheckAgreeOnGapsInQueueOffsets(t *testing.T) {
 		require.Equal(t, tt.believed, believed, "check, %d", tt.offset)
 		s := open(t, h.dir, nil)
 		require.Equal(t, tt.believed, !slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool {
-			return w.Kind == recovery.KindHole && w.File == recovery.CommitLogDir
+			return w.Kind == kinds.Hole && w.File == derive.CommitLogDir
 		}), "opening, %d", tt.offset)
 		require.NoError(t, s.Close(t.Context()))
 	}

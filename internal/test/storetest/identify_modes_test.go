@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -23,13 +24,13 @@ func TestWhichModesOpenForWriting(t *testing.T) {
 			mode, _, _ := strings.Cut(name, "-")
 			switch mode {
 			case "dledger":
-				requireConvert(t, dir, recovery.KindDLedger)
+				requireConvert(t, dir, kinds.DLedger)
 				return
 			case "rocksdb":
-				requireConvert(t, dir, recovery.KindRocksDB)
+				requireConvert(t, dir, kinds.RocksDB)
 				if !strings.Contains(name, "double") { // the settings are a reason of their own
 					require.NoError(t, os.RemoveAll(filepath.Join(dir, recovery.QueueDir)))
-					requireConvert(t, dir, recovery.KindRocksDBConfig)
+					requireConvert(t, dir, kinds.RocksDBConfig)
 				}
 				return
 			case "paths":

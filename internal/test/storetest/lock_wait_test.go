@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -144,7 +145,7 @@ func TestWhatWasReadBeforeTheLockIsReadAgain(t *testing.T) {
 				return nil
 			})
 			require.NoError(t, err)
-			segments, err := d.FS.ReadDir(recovery.CommitLogDir)
+			segments, err := d.FS.ReadDir(derive.CommitLogDir)
 			require.NoError(t, err)
 			require.NotEmpty(t, segments)
 			require.NoError(t, d.Close())

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -52,12 +53,12 @@ func TestPutsWaitForAMarkerThatClaimsTooMuch(t *testing.T) {
 	s, full := withoutRoomForMarker(t)
 	damaged := s.fill("T", 0, 3)[1]
 	require.NoError(t, s.Close(t.Context()))
-	f, err := s.disk.OpenFile(path.Join(recovery.CommitLogDir, mappedfile.SegmentName(0)), os.O_RDWR, 0)
+	f, err := s.disk.OpenFile(path.Join(derive.CommitLogDir, mappedfile.SegmentName(0)), os.O_RDWR, 0)
 	require.NoError(t, err)
 	_, err = f.WriteAt(make([]byte, damaged.Size), damaged.PhysicalOffset)
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
-	require.NoError(t, s.disk.WriteFile(recovery.AbortFile, nil))
+	require.NoError(t, s.disk.WriteFile(layout.Abort, nil))
 	full.Store(true)
 	s.opts.Recovery.OnDamage = recovery.CutAndKeep
 	s.Store = open(t, "", s.opts)

@@ -21,8 +21,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -108,7 +111,7 @@ func (w *workshop) expire() {
 
 // zero wipes the record at a physical offset of the stopped store.
 func (w *workshop) zero(at int64) {
-	name := filepath.Join(w.dir, recovery.CommitLogDir, mappedfile.SegmentName(at-at%workshopSegment))
+	name := filepath.Join(w.dir, derive.CommitLogDir, mappedfile.SegmentName(at-at%workshopSegment))
 	b, err := os.ReadFile(name)
 	require.NoError(w, err)
 	record := b[at%workshopSegment:]
@@ -140,12 +143,12 @@ var cutsAtDamage = map[string]func(w *workshop) (said string){
 		return strings.Join(slices.Concat(j.TakenBack, j.Gone), "\n")
 	},
 	"recovery": func(w *workshop) string {
-		require.NoError(w, os.WriteFile(filepath.Join(w.dir, recovery.AbortFile), nil, 0o600))
+		require.NoError(w, os.WriteFile(filepath.Join(w.dir, layout.Abort), nil, 0o600))
 		d, _, err := rocketstore.Plan(w.Context(), w.dir, &rocketstore.Options{Recovery: recovery.Options{OnDamage: recovery.CutAndKeep}})
 		require.NoError(w, err)
 		var texts []string
 		for _, warning := range d.Warnings {
-			if warning.Kind == recovery.KindGone || warning.Kind == recovery.KindTakenBack {
+			if warning.Kind == kinds.Gone || warning.Kind == kinds.TakenBack {
 				texts = append(texts, warning.Text)
 			}
 		}
@@ -468,7 +471,7 @@ func TestASkippedOpMessageReopensNoCommit(t *testing.T) {
 			w.reopen(running)
 		},
 		"recovery": func(w *workshop) {
-			require.NoError(w, os.WriteFile(filepath.Join(w.dir, recovery.AbortFile), nil, 0o600))
+			require.NoError(w, os.WriteFile(filepath.Join(w.dir, layout.Abort), nil, 0o600))
 			w.reopen(func(o *rocketstore.Options) { o.Recovery.OnDamage = recovery.Skip })
 		},
 	} {

@@ -9,11 +9,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 func TestAReadOnlyOpeningOfACrashedStoreAnswersAsRecoveryDoes(t *testing.T) {
@@ -65,7 +65,7 @@ func TestInspectAndOpeningAgreeOnAScatteredBatch(t *testing.T) {
 	h.write(batch[0], batch[2])
 	files := fstest.MapFS{}
 	for name, content := range h.files() {
-		if name != recovery.AbortFile {
+		if name != layout.Abort {
 			files[name] = &fstest.MapFile{Data: []byte(content)}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -30,7 +31,7 @@ func (h *handLog) requireCut(head handRecord) *rocketstore.Store {
 	require.NoError(t, err)
 	s := h.open()
 	require.Equal(t, plan.Warnings, s.Report().Warnings)
-	require.Equal(t, 1, kinds(s)[recovery.KindUnfinishedBatch])
+	require.Equal(t, 1, countKinds(s)[kinds.UnfinishedBatch])
 	require.Equal(t, head.PhysicalOffset, plan.TruncatedAt)
 	require.Equal(t, head.PhysicalOffset, s.Report().LogEnd)
 	require.Equal(t, want, h.shown(s, "AB"))
@@ -152,7 +153,7 @@ func TestRecoveryCutsABatchAtLostPages(t *testing.T) {
 		h.write(append(batch, h.lay("C", 0, make([]byte, 600)), h.lay("C", 0, nil))...)
 		at := batch[lost].PhysicalOffset
 		h.patch(at, make([]byte, 512-at%512))
-		require.Equal(t, 1, kinds(h.requireCut(batch[0]))[recovery.KindLostPages])
+		require.Equal(t, 1, countKinds(h.requireCut(batch[0]))[kinds.LostPages])
 		require.GreaterOrEqual(t, h.kept(), 7)
 	}
 }
@@ -198,7 +199,7 @@ func TestRecoveryRefusesDamageThatACutBatchReveals(t *testing.T) {
 	h.serve(batch[0], byOlderClosed)
 	h.patch(handSegment+4, []byte("junk"))
 	_, err := rocketstore.Open("", h.o)
-	require.ErrorContains(t, err, recovery.KindDamage)
+	require.ErrorContains(t, err, kinds.Damage)
 	_, end := h.readOnly().Bounds()
 	require.Equal(t, batch[0].PhysicalOffset, end)
 	h.o.Recovery.OnDamage = recovery.Skip

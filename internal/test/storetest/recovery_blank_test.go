@@ -14,7 +14,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -53,7 +55,7 @@ func TestABlankThatHidesRecordsIsDamage(t *testing.T) {
 				_, err := rocketstore.Open(dir, nil)
 				var refused *recovery.RefusedError
 				require.ErrorAs(t, err, &refused)
-				require.Equal(t, recovery.KindDamage, refused.Kind)
+				require.Equal(t, kinds.Damage, refused.Kind)
 				require.Equal(t, "commitlog/00000000000000004096", refused.File)
 				require.Equal(t, at, refused.Offset)
 				after := golden.Snapshot(t, dir)
@@ -88,7 +90,7 @@ func TestRecordsAfterAnHonestBlankAreReported(t *testing.T) {
 	before, err := os.ReadFile(segment)
 	require.NoError(t, err)
 	s := open(t, dir, &rocketstore.Options{Recovery: recovery.Options{OnDamage: recovery.CutAndKeep}}) // later files are missing
-	i := slices.IndexFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindHidden })
+	i := slices.IndexFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == kinds.Hidden })
 	require.NotEqual(t, -1, i, "%+v", s.Report().Warnings)
 	w := s.Report().Warnings[i]
 	require.Equal(t, "commitlog/00000000000000004096", w.File)
@@ -200,8 +202,8 @@ func TestALoneShortFileDoesNotShowTheSize(t *testing.T) {
 	for name, file := range map[string]string{
 		"log":         "commitlog/" + mappedfile.SegmentName(0),
 		"queue":       "consumequeue/T/0/" + mappedfile.SegmentName(0),
-		"redo log":    recovery.RedoLogDir + "/" + mappedfile.SegmentName(0),
-		"state table": recovery.StateTableDir + "/" + mappedfile.SegmentName(0),
+		"redo log":    derive.RedoLogDir + "/" + mappedfile.SegmentName(0),
+		"state table": derive.StateTableDir + "/" + mappedfile.SegmentName(0),
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarmed(t, "3.1", false)
@@ -238,7 +240,7 @@ func TestAQueueWithoutItsFirstFileIsReported(t *testing.T) {
 		remove(t, filepath.Join(dir, "consumequeue/Busy/0", mappedfile.SegmentName(0)))
 		s := open(t, dir, nil)
 		require.True(t, slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool {
-			return w.Kind == recovery.KindQueueFileGone && w.File == "consumequeue/Busy/0"
+			return w.Kind == kinds.QueueFileGone && w.File == "consumequeue/Busy/0"
 		}), "%+v", s.Report().Warnings)
 		require.Len(t, bodies(t, s, "Busy", 0), n-10)
 		require.NoError(t, s.Close(t.Context()))

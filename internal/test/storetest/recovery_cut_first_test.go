@@ -14,7 +14,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -63,13 +65,13 @@ func cutAtFirstRecord(t *testing.T, line string, expired, crashed bool) {
 	require.NoError(t, os.WriteFile(segment, b, 0o600))
 	require.NoError(t, os.Remove(filepath.Join(dir, "config", "rocketstore.json"))) // a clean stop of ours is not verified
 	if crashed {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, recovery.AbortFile), nil, 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, layout.Abort), nil, 0o600))
 	}
 
 	cutting := *o
 	cutting.Recovery.OnDamage = recovery.CutAndKeep
 	s = open(t, dir, &cutting)
-	require.True(t, slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindCut }))
+	require.True(t, slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == kinds.Cut }))
 	require.Len(t, s.Report().Lost, 1)
 	require.Equal(t, []int64{first.QueueOffset, wasRead - 1}, []int64{s.Report().Lost[0].From, s.Report().Lost[0].To})
 	copies, err := filepath.Glob(filepath.Join(dir, "lost+found", "commitlog", "*"))

@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -336,7 +337,7 @@ func TestAnInvalidAddressIsWrittenAgain(t *testing.T) {
 		require.NoError(t, err)
 		writeAt(t, name, 112, binary.BigEndian.AppendUint64(nil, uint64(code)))
 		s := open(t, dir, nil)
-		require.Equal(t, 1, kinds(s)[recovery.KindWrongUnit])
+		require.Equal(t, 1, countKinds(s)[kinds.WrongUnit])
 		require.NoError(t, s.Close(t.Context()))
 		after, err := os.ReadFile(name)
 		require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -101,7 +102,7 @@ func TestDamageOfTheFirstRecordIsNotAnEmptyLog(t *testing.T) {
 		_, err = rocketstore.Open(dir, &rocketstore.Options{Recovery: recovery.Options{StartAnew: true}})
 		refused, ok := errors.AsType[*recovery.RefusedError](err)
 		require.True(t, ok, "%v", err)
-		require.Equal(t, recovery.KindDamage, refused.Kind)
+		require.Equal(t, kinds.Damage, refused.Kind)
 		require.ErrorContains(t, err, "good records")
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // A file or folder of the wrong type is refused by name before anything changes. A named pipe does not block opening.
@@ -55,8 +55,8 @@ func TestWhatStandsInThePlaceOfAFileIsRefused(t *testing.T) {
 				}
 				require.EqualError(t, planErr, err.Error())
 				require.Equal(t, before, filesOf(t, dir))
-				if name != recovery.AbortFile {
-					require.NoFileExists(t, filepath.Join(dir, recovery.AbortFile))
+				if name != layout.Abort {
+					require.NoFileExists(t, filepath.Join(dir, layout.Abort))
 				}
 			})
 		}

@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // leftBehind builds the same killed store on each call. Its log is torn, one queue is cut short, and another queue, the
@@ -110,5 +110,5 @@ func TestRecoveryInterruptedAnywhereEndsTheSame(t *testing.T) {
 		same(recovered(stopped.FS), "context ended in phase %s", phase)
 	}
 	require.Equal(t, want, recovered(uncut), "run twice")
-	require.Contains(t, want, recovery.AbortFile)
+	require.Contains(t, want, layout.Abort)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -92,7 +93,7 @@ func TestADamagedTableIsARefusal(t *testing.T) {
 	require.EqualError(t, planned, err.Error())
 	var refused *recovery.RefusedError
 	require.ErrorAs(t, err, &refused)
-	require.Equal(t, recovery.KindDamagedTable, refused.Kind)
+	require.Equal(t, kinds.DamagedTable, refused.Kind)
 	require.Equal(t, name, refused.File)
 	require.ErrorContains(t, err, name)
 	var damage *config.DamageError

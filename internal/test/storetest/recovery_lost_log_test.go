@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -32,11 +33,11 @@ func requireLostLog(t *testing.T, fsys mappedfile.FS, witness string) {
 		_, err := rocketstore.Open("", &rocketstore.Options{FS: fsys})
 		var refused *recovery.RefusedError
 		require.ErrorAs(t, err, &refused)
-		require.Equal(t, recovery.KindEmptyLog, refused.Kind)
+		require.Equal(t, kinds.EmptyLog, refused.Kind)
 		require.Regexp(t, witness+" shows.*StartAnew", refused.Text)
 	}
 	reader := open(t, "", &rocketstore.Options{FS: fsys, ReadOnly: true})
-	require.Contains(t, textOfWarnings(reader, recovery.KindEmptyLog), "the log is missing")
+	require.Contains(t, textOfWarnings(reader, kinds.EmptyLog), "the log is missing")
 	require.NoError(t, reader.Close(t.Context()))
 	d, err := read.Open(readfs.Of(fsys))
 	require.NoError(t, err)

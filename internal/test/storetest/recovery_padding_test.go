@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -17,7 +18,7 @@ import (
 
 // A file that lost only trailing zeros leaves the fingerprint of a clean stop intact, but must be padded before the next put.
 func TestShortFilesArePaddedAfterOurOwnCleanStop(t *testing.T) {
-	for _, folder := range []string{recovery.CommitLogDir, recovery.QueueDir + "/T/0"} {
+	for _, folder := range []string{derive.CommitLogDir, recovery.QueueDir + "/T/0"} {
 		t.Run(folder, func(t *testing.T) {
 			const size = 20 * 4096
 			dir := golden.TempDir(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -34,7 +35,7 @@ func TestAGapThatWasChosenStaysChosen(t *testing.T) {
 		remove(t, filepath.Join(dir, "commitlog", mappedfile.SegmentName(n*4096)))
 	}
 	_, err := rocketstore.Open(dir, o)
-	require.ErrorContains(t, err, recovery.KindPartOfLog)
+	require.ErrorContains(t, err, kinds.PartOfLog)
 	o.Recovery.OnDamage = recovery.Skip
 	s = open(t, dir, o)
 	require.Len(t, s.Report().Lost, 2)
@@ -75,26 +76,26 @@ func TestAPartOfTheLogIsNotWrittenTo(t *testing.T) {
 	}{
 		{
 			"two directories, the even files", func(t *testing.T, dir string) { files(t, dir, func(n int64) bool { return n%2 == 1 }) },
-			[2]string{recovery.KindPartOfLog, recovery.KindMissing},
+			[2]string{kinds.PartOfLog, kinds.Missing},
 			"LogDirs",
 		},
 		{
 			"two directories, the odd files", func(t *testing.T, dir string) { files(t, dir, func(n int64) bool { return n%2 == 0 }) },
-			[2]string{recovery.KindPartOfLog, recovery.KindPartOfLog},
+			[2]string{kinds.PartOfLog, kinds.PartOfLog},
 			"LogDirs",
 		},
 		{
 			"the last files lie elsewhere", func(t *testing.T, dir string) { files(t, dir, func(n int64) bool { return n > 4 }) },
-			[2]string{recovery.KindPartOfLog, recovery.KindMissing},
+			[2]string{kinds.PartOfLog, kinds.Missing},
 			"LogDirs",
 		},
 		{
 			"the whole log lies elsewhere", func(t *testing.T, dir string) { remove(t, filepath.Join(dir, "commitlog")) },
-			[2]string{recovery.KindEmptyLog, recovery.KindEmptyLog},
+			[2]string{kinds.EmptyLog, kinds.EmptyLog},
 			"LogDirs",
 		},
-		{"DLedger beside the log", folder("dledger-n0"), [2]string{recovery.KindDLedger, recovery.KindDLedger}, "DLedger"},
-		{"DLedger in the log", folder("commitlog/dledger-n0"), [2]string{recovery.KindDLedger, recovery.KindDLedger}, "DLedger"},
+		{"DLedger beside the log", folder("dledger-n0"), [2]string{kinds.DLedger, kinds.DLedger}, "DLedger"},
+		{"DLedger in the log", folder("commitlog/dledger-n0"), [2]string{kinds.DLedger, kinds.DLedger}, "DLedger"},
 	} {
 		for i, clean := range []bool{false, true} {
 			for _, withMarker := range []bool{true, false} {
@@ -136,7 +137,7 @@ func TestAPartOfTheLogIsNotWrittenTo(t *testing.T) {
 					}
 					require.Equal(t, before, after)
 					s = open(t, dir, &rocketstore.Options{ReadOnly: true, IndexSlots: 50, IndexEntries: 100})
-					if refused.Kind == recovery.KindEmptyLog {
+					if refused.Kind == kinds.EmptyLog {
 						require.NoError(t, s.Close(t.Context()))
 						return // there is nothing to read
 					}
@@ -171,7 +172,7 @@ func TestAGroupMissesNothingAfterALogWithoutAGoodRecord(t *testing.T) {
 	_, err = rocketstore.Open("", o)
 	var refused *recovery.RefusedError
 	require.ErrorAs(t, err, &refused)
-	require.Equal(t, recovery.KindEmptyLog, refused.Kind)
+	require.Equal(t, kinds.EmptyLog, refused.Kind)
 
 	startAnew(t, *o)
 	s = open(t, "", o)

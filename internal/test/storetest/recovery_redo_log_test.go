@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -141,7 +143,7 @@ func TestMissingRedoFilesOfALogThatBeginsLaterLoseNoTransaction(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fsys, put, _ := longAfter(t, 80)
-			require.NoError(t, fsys.Remove(path.Join(recovery.CommitLogDir, mappedfile.SegmentName(0))))
+			require.NoError(t, fsys.Remove(path.Join(derive.CommitLogDir, mappedfile.SegmentName(0))))
 			for _, start := range files {
 				require.NoError(t, fsys.Remove(path.Join(redolog.Dir, mappedfile.SegmentName(start))))
 			}
@@ -167,10 +169,10 @@ func TestMissingRedoFilesOfALogThatBeginsLaterLoseNoTransaction(t *testing.T) {
 // numbers.
 func TestDamagedPreparedMessageBeforeTheWalkIsReportedAndLeftOut(t *testing.T) {
 	fsys, put, _ := longAfterTransactions(t)
-	overwrite(t, fsys, path.Join(recovery.CommitLogDir, mappedfile.SegmentName(0)), put[1].PhysicalOffset+88, []byte{0x5a})
+	overwrite(t, fsys, path.Join(derive.CommitLogDir, mappedfile.SegmentName(0)), put[1].PhysicalOffset+88, []byte{0x5a})
 	s := reopened(t, fsys)
 	numbersAsPut(t, s, put, 1, 3, 5)
-	require.Equal(t, 1, kinds(s)[recovery.KindNoPrepared])
+	require.Equal(t, 1, countKinds(s)[kinds.NoPrepared])
 	require.NoError(t, s.Close(t.Context()))
 	numbersAsPut(t, reopened(t, fsys), put, 1, 3, 5)
 }
@@ -201,11 +203,11 @@ func TestSecondOpeningAfterSkipChangesNothingOfTransactions(t *testing.T) {
 			require.NoError(t, s.Abandon())
 			for _, i := range hurt {
 				at := all[i].PhysicalOffset
-				overwrite(t, fsys, path.Join(recovery.CommitLogDir, mappedfile.SegmentName(at/8192*8192)), at%8192+90, []byte{0xff, 0xfe})
+				overwrite(t, fsys, path.Join(derive.CommitLogDir, mappedfile.SegmentName(at/8192*8192)), at%8192+90, []byte{0xff, 0xfe})
 			}
 			o.Recovery.OnDamage = recovery.Skip
 			s = open(t, "", o)
-			require.Equal(t, len(hurt), kinds(s)[recovery.KindSkipped])
+			require.Equal(t, len(hurt), countKinds(s)[kinds.Skipped])
 			switch name {
 			case "prepared ones":
 				numbersAsPut(t, s, put, 2, 4, 6)

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -77,7 +78,7 @@ func TestALogCutShortAfterACleanStopNeedsAChoice(t *testing.T) {
 					require.NoError(t, err)
 					_, err = rocketstore.Open(c.dir, o)
 					require.EqualError(t, err, plan.Refused.Error())
-					require.Equal(t, recovery.KindMissing, plan.Refused.Kind)
+					require.Equal(t, kinds.Missing, plan.Refused.Kind)
 					require.Equal(t, "commitlog/"+mappedfile.SegmentName(0), plan.Refused.File)
 					for _, text := range []string{"15 messages are missing", "7 of T/0 from queue offset 13 on", "8 of T/1 from queue offset 12 on", "OnDamage"} {
 						require.ErrorContains(t, err, text)
@@ -140,7 +141,7 @@ func TestACrashGivesNoQueueOffsetTwice(t *testing.T) {
 			c := newCutShort(t, "4.9", false)
 			s := open(t, c.dir, nil)
 			require.Contains(t, s.Report().Lost, recovery.Lost{Topic: "T", QueueID: 0, From: 13, To: 19, NextReadable: 20})
-			require.True(t, slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindMissing }))
+			require.True(t, slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == kinds.Missing }))
 			switch again {
 			case "closed":
 				require.NoError(t, s.Close(t.Context()))

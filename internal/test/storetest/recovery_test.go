@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -168,7 +169,7 @@ func TestDamageInTheMiddleNeedsAChoice(t *testing.T) {
 	_, err = rocketstore.Open(dir, nil)
 	var refused *recovery.RefusedError
 	require.ErrorAs(t, err, &refused)
-	require.Equal(t, recovery.KindDamage, refused.Kind)
+	require.Equal(t, kinds.Damage, refused.Kind)
 	require.Equal(t, "commitlog/00000000000000004096", refused.File)
 	require.Zero(t, refused.Offset)
 	require.Equal(t, snapshot, golden.Snapshot(t, dir))
@@ -245,7 +246,7 @@ func TestDamageCanBeSkipped(t *testing.T) {
 			require.NoError(t, err)
 			require.NotEqual(t, before, damaged)
 			_, err = rocketstore.Open(dir, nil)
-			require.ErrorContains(t, err, recovery.KindDamage)
+			require.ErrorContains(t, err, kinds.Damage)
 
 			s := open(t, dir, &rocketstore.Options{Recovery: recovery.Options{OnDamage: recovery.Skip}})
 			left := len(bodies(t, s, "Busy", 0))

@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // ageMarker makes the store's marker older than its other files, whatever the resolution of file times.
@@ -43,6 +43,6 @@ func TestFileTimesAloneNeverMakeAnOpeningFail(t *testing.T) {
 
 	warnings := open(t, dir, nil).Report().Warnings
 	require.Len(t, warnings, 1)
-	require.Equal(t, recovery.KindDamage, warnings[0].Kind)
+	require.Equal(t, kinds.Damage, warnings[0].Kind)
 	require.Equal(t, file, warnings[0].File)
 }

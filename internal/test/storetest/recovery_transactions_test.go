@@ -14,7 +14,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -26,7 +29,7 @@ import (
 // setNumber writes another queue offset into the record at a physical offset of a store with segments of 8192 bytes.
 func setNumber(t *testing.T, fsys *memfs.FS, offset, number int64) {
 	t.Helper()
-	f, err := fsys.OpenFile(path.Join(recovery.CommitLogDir, mappedfile.SegmentName(offset/8192*8192)), os.O_RDWR, 0)
+	f, err := fsys.OpenFile(path.Join(derive.CommitLogDir, mappedfile.SegmentName(offset/8192*8192)), os.O_RDWR, 0)
 	require.NoError(t, err)
 	var b [8]byte
 	binary.BigEndian.PutUint64(b[:], uint64(number))
@@ -35,7 +38,7 @@ func setNumber(t *testing.T, fsys *memfs.FS, offset, number int64) {
 	require.NoError(t, f.Close())
 }
 
-func kinds(s *rocketstore.Store) map[string]int {
+func countKinds(s *rocketstore.Store) map[string]int {
 	count := make(map[string]int)
 	for _, w := range s.Report().Warnings {
 		count[w.Kind]++
@@ -85,7 +88,7 @@ func TestDamagedNumbersOfPreparedMessages(t *testing.T) {
 				for range 2 {
 					s = inMemory(t, fsys, "")
 					require.Equal(t, want, openSet(t, s))
-					require.Equal(t, 1, kinds(s)[recovery.KindWildNumber])
+					require.Equal(t, 1, countKinds(s)[kinds.WildNumber])
 					require.LessOrEqual(t, tableBytes(t, fsys), int64(3*240))
 					require.NoError(t, s.Abandon())
 				}
@@ -119,7 +122,7 @@ func TestFarNumbersThatBearEachOtherOutAreKept(t *testing.T) {
 		numbers = append(numbers, tx.Number)
 	}
 	require.Equal(t, []int64{0, 1, 2_000_100, 2_000_101}, numbers)
-	require.Zero(t, kinds(s)[recovery.KindWildNumber])
+	require.Zero(t, countKinds(s)[kinds.WildNumber])
 	require.NoError(t, s.Close(t.Context()))
 }
 
@@ -156,7 +159,7 @@ func TestLateCommitWithAnOldNumberClosesItsRecord(t *testing.T) {
 	require.NoError(t, s.Abandon())
 	setNumber(t, fsys, put[3].PhysicalOffset, 1) // as 3.1 numbers after a crash
 	s = inMemory(t, fsys, "")
-	require.Equal(t, 1, kinds(s)[recovery.KindNumberTwice])
+	require.Equal(t, 1, countKinds(s)[kinds.NumberTwice])
 	require.Equal(t, []golden.OpenTransaction{
 		{PhysicalOffset: put[0].PhysicalOffset, Number: 0},
 		{PhysicalOffset: put[3].PhysicalOffset, Number: 1},
@@ -213,7 +216,7 @@ func TestOrdinaryPutsLeaveTransactionsAlone(t *testing.T) {
 			for _, q := range []struct {
 				topic string
 				id    int32
-			}{{"T", 3}, {"%RETRY%group", 3}, {recovery.ScheduleTopic, 0}} {
+			}{{"T", 3}, {"%RETRY%group", 3}, {names.ScheduleTopic, 0}} {
 				found += len(bodies(t, s, q.topic, q.id))
 			}
 			require.Equal(t, 2*stored, found)
@@ -252,7 +255,7 @@ func TestDamagedRecordOfAnEndedTransactionIsRebuilt(t *testing.T) {
 			}
 			require.NoError(t, os.WriteFile(filepath.Join(dir, table), b, 0o600))
 			s := open(t, dir, nil)
-			warned := slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindStateTable })
+			warned := slices.ContainsFunc(s.Report().Warnings, func(w recovery.Warning) bool { return w.Kind == kinds.StateTable })
 			require.Equal(t, off >= 0, warned, "%+v", s.Report().Warnings)
 			require.NoError(t, s.Close(t.Context()))
 			b, err := os.ReadFile(filepath.Join(dir, table))

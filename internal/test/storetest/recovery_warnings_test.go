@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -120,29 +121,29 @@ func TestEachWarning(t *testing.T) {
 		left    int // messages of T/0
 	}{
 		{
-			name: "the last record is damaged", kind: recovery.KindTornTail, file: log0, left: 9,
+			name: "the last record is damaged", kind: kinds.TornTail, file: log0, left: 9,
 			harm: func(t *testing.T, h *harmed) { flip(t, h.log(), h.put[9].PhysicalOffset+95) },
 		},
 		{
-			name: "a record in the middle is damaged", kind: recovery.KindDamage, file: log0, refused: true,
+			name: "a record in the middle is damaged", kind: kinds.Damage, file: log0, refused: true,
 			harm: func(t *testing.T, h *harmed) { flip(t, h.log(), h.put[4].PhysicalOffset+95) },
 		},
 		{
-			name: "zeros in the middle", kind: recovery.KindDamage, file: log0, refused: true,
+			name: "zeros in the middle", kind: kinds.Damage, file: log0, refused: true,
 			harm: func(t *testing.T, h *harmed) {
 				writeAt(t, h.log(), h.put[4].PhysicalOffset, make([]byte, h.put[6].PhysicalOffset-h.put[4].PhysicalOffset))
 			},
 		},
 		{
-			name: "cut there by choice", kind: recovery.KindCut, file: log0, left: 4, options: recovery.Options{OnDamage: recovery.CutAndKeep},
+			name: "cut there by choice", kind: kinds.Cut, file: log0, left: 4, options: recovery.Options{OnDamage: recovery.CutAndKeep},
 			harm: func(t *testing.T, h *harmed) { flip(t, h.log(), h.put[4].PhysicalOffset+95) },
 		},
 		{
-			name: "passed over by choice", kind: recovery.KindSkipped, file: log0, left: 9, options: recovery.Options{OnDamage: recovery.Skip},
+			name: "passed over by choice", kind: kinds.Skipped, file: log0, left: 9, options: recovery.Options{OnDamage: recovery.Skip},
 			harm: func(t *testing.T, h *harmed) { flip(t, h.log(), h.put[4].PhysicalOffset+95) },
 		},
 		{
-			name: "a hole that is too small to be filled", kind: recovery.KindDamage, file: log0, refused: true, options: recovery.Options{OnDamage: recovery.Skip},
+			name: "a hole that is too small to be filled", kind: kinds.Damage, file: log0, refused: true, options: recovery.Options{OnDamage: recovery.Skip},
 			harm: func(t *testing.T, h *harmed) {
 				last := h.put[9]
 				end := last.PhysicalOffset + int64(last.Size)
@@ -153,12 +154,12 @@ func TestEachWarning(t *testing.T) {
 			},
 		},
 		{
-			name: "queue offsets of damage that is passed over", kind: recovery.KindLost, file: "consumequeue/T/0", left: 9,
+			name: "queue offsets of damage that is passed over", kind: kinds.Lost, file: "consumequeue/T/0", left: 9,
 			options: recovery.Options{OnDamage: recovery.Skip},
 			harm:    func(t *testing.T, h *harmed) { flip(t, h.log(), h.put[4].PhysicalOffset+95) },
 		},
 		{
-			name: "the original cut and wrote on", kind: recovery.KindStaleRecords, file: log0, left: 6,
+			name: "the original cut and wrote on", kind: kinds.StaleRecords, file: log0, left: 6,
 			harm: func(t *testing.T, h *harmed) {
 				// Record 5 was cut and replaced by a shorter record. The old records from 6 on are still intact after it.
 				remove(t, h.path("config/rocketstore.json")) // after a crash of ours, they would count as sound
@@ -171,7 +172,7 @@ func TestEachWarning(t *testing.T) {
 			},
 		},
 		{
-			name: "units behind the end of the log", clean: true, kind: recovery.KindStaleUnits, file: "consumequeue/T/0", left: 10,
+			name: "units behind the end of the log", clean: true, kind: kinds.StaleUnits, file: "consumequeue/T/0", left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				unit := binary.BigEndian.AppendUint64(nil, 15000)
 				unit = binary.BigEndian.AppendUint32(unit, 200)
@@ -179,66 +180,66 @@ func TestEachWarning(t *testing.T) {
 			},
 		},
 		{
-			name: "a queue is behind", clean: true, kind: recovery.KindQueueBehind, file: "consumequeue/T/0", left: 10,
+			name: "a queue is behind", clean: true, kind: kinds.QueueBehind, file: "consumequeue/T/0", left: 10,
 			harm: func(t *testing.T, h *harmed) { writeAt(t, h.queue(), 100, make([]byte, 100)) },
 		},
 		{
-			name: "a queue is gone", clean: true, kind: recovery.KindQueueGone, file: "consumequeue/T/0", left: 10,
+			name: "a queue is gone", clean: true, kind: kinds.QueueGone, file: "consumequeue/T/0", left: 10,
 			harm: func(t *testing.T, h *harmed) { remove(t, h.path("consumequeue")) },
 		},
 		{
-			name: "two records claim one queue offset", kind: recovery.KindOffsetTwice, file: "consumequeue/T/0", left: 10,
+			name: "two records claim one queue offset", kind: kinds.OffsetTwice, file: "consumequeue/T/0", left: 10,
 			harm: func(t *testing.T, h *harmed) { h.raw(t, commitlog.Record{Topic: []byte("T"), QueueOffset: 3}) },
 		},
 		{
-			name: "a unit points elsewhere", kind: recovery.KindWrongUnit, file: "consumequeue/T/0", left: 10,
+			name: "a unit points elsewhere", kind: kinds.WrongUnit, file: "consumequeue/T/0", left: 10,
 			harm: func(t *testing.T, h *harmed) { flip(t, h.queue(), 5*20+6) },
 		},
 		{
-			name: "a unit points elsewhere, after a clean stop", clean: true, kind: recovery.KindWrongUnit, file: "consumequeue/T/0", left: 10,
+			name: "a unit points elsewhere, after a clean stop", clean: true, kind: kinds.WrongUnit, file: "consumequeue/T/0", left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				flip(t, h.queue(), 5*20+6)
 				remove(t, h.path("config/rocketstore.json"))
 			},
 		},
 		{
-			name: "queue offsets without a record", kind: recovery.KindHole, file: "consumequeue/T/0", left: 11,
+			name: "queue offsets without a record", kind: kinds.Hole, file: "consumequeue/T/0", left: 11,
 			harm: func(t *testing.T, h *harmed) {
 				h.raw(t, commitlog.Record{Topic: []byte("T"), QueueOffset: 17})
 				remove(t, h.path("consumequeue"))
 			},
 		},
 		{
-			name: "an absurd queue offset", kind: recovery.KindHole, file: "commitlog", left: 11,
+			name: "an absurd queue offset", kind: kinds.Hole, file: "commitlog", left: 11,
 			harm: func(t *testing.T, h *harmed) {
 				h.raw(t, commitlog.Record{Topic: []byte("T"), QueueOffset: 1 << 50})
 				remove(t, h.path("consumequeue"))
 			},
 		},
 		{
-			name: "a topic that cannot be a folder", kind: recovery.KindUnsafeTopic, file: "commitlog", left: 10,
+			name: "a topic that cannot be a folder", kind: kinds.UnsafeTopic, file: "commitlog", left: 10,
 			harm: func(t *testing.T, h *harmed) { h.raw(t, commitlog.Record{Topic: []byte("../T")}) },
 		},
 		{
-			name: "the index is gone", clean: true, kind: recovery.KindIndexRebuilt, file: "index", left: 10,
+			name: "the index is gone", clean: true, kind: kinds.IndexRebuilt, file: "index", left: 10,
 			harm: func(t *testing.T, h *harmed) { remove(t, h.path("index")) },
 		},
 		{
-			name: "the checkpoint is short", kind: recovery.KindCheckpoint, file: "checkpoint", left: 10,
+			name: "the checkpoint is short", kind: kinds.Checkpoint, file: "checkpoint", left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				require.NoError(t, os.WriteFile(h.path("checkpoint"), make([]byte, 39), 0o600))
 			},
 		},
 		{
-			name: "the log is gone", kind: recovery.KindEmptyLog, file: "commitlog", refused: true,
+			name: "the log is gone", kind: kinds.EmptyLog, file: "commitlog", refused: true,
 			harm: func(t *testing.T, h *harmed) { remove(t, h.path("commitlog")) },
 		},
 		{
-			name: "anew by choice", kind: recovery.KindEmptyLog, file: "consumequeue/T/0", options: recovery.Options{StartAnew: true},
+			name: "anew by choice", kind: kinds.EmptyLog, file: "consumequeue/T/0", options: recovery.Options{StartAnew: true},
 			harm: func(t *testing.T, h *harmed) { remove(t, h.path("commitlog")) },
 		},
 		{
-			name: "batch queues", kind: recovery.KindBatchQueue, file: "batchconsumequeue", refused: true,
+			name: "batch queues", kind: kinds.BatchQueue, file: "batchconsumequeue", refused: true,
 			harm: func(t *testing.T, h *harmed) {
 				require.NoError(t, os.MkdirAll(h.path("batchconsumequeue/T/0"), 0o700))
 				remove(t, h.path("config/rocketstore.json"))
@@ -246,7 +247,7 @@ func TestEachWarning(t *testing.T) {
 			},
 		},
 		{
-			name: "queues in RocksDB", kind: recovery.KindRocksDB, file: "consumequeue", refused: true,
+			name: "queues in RocksDB", kind: kinds.RocksDB, file: "consumequeue", refused: true,
 			harm: func(t *testing.T, h *harmed) {
 				require.NoError(t, os.WriteFile(h.path("consumequeue/CURRENT"), []byte("MANIFEST-000004\n"), 0o600))
 			},
@@ -275,36 +276,36 @@ func TestEachWarning(t *testing.T) {
 			},
 		},
 		{
-			name: "the saved ends are damaged", clean: true, kind: recovery.KindIdleQueues, file: layout.Ends, left: 10,
+			name: "the saved ends are damaged", clean: true, kind: kinds.IdleQueues, file: layout.Ends, left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				require.NoError(t, os.WriteFile(h.path(layout.Ends), []byte("{"), 0o600))
 			},
 		},
 		{
-			name: "the redo log lacks units", dialect: "3.1", clean: true, kind: recovery.KindStaleRedo, file: redolog.Dir, left: 10,
+			name: "the redo log lacks units", dialect: "3.1", clean: true, kind: kinds.StaleRedo, file: redolog.Dir, left: 10,
 			harm: func(t *testing.T, h *harmed) { remove(t, h.path("transaction/redolog")) },
 		},
 		{
-			name: "the state table says another state", dialect: "3.1", clean: true, kind: recovery.KindStateTable, file: txstate.Dir, left: 10,
+			name: "the state table says another state", dialect: "3.1", clean: true, kind: kinds.StateTable, file: txstate.Dir, left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				writeAt(t, h.path(txstate.Dir+"/"+mappedfile.SegmentName(0)), 23, []byte{byte(txstate.Committed)})
 				remove(t, h.path("config/rocketstore.json"))
 			},
 		},
 		{
-			name: "two prepared messages have one number", dialect: "3.1", kind: recovery.KindNumberTwice, file: txstate.Dir, left: 10,
+			name: "two prepared messages have one number", dialect: "3.1", kind: kinds.NumberTwice, file: txstate.Dir, left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				h.raw(t, commitlog.Record{Topic: []byte("T"), SysFlag: message.FlagPrepared, QueueOffset: 0, Properties: []byte("PGROUP\x01g\x02")})
 			},
 		},
 		{
-			name: "a number that cannot be right", dialect: "3.1", kind: recovery.KindWildNumber, left: 10,
+			name: "a number that cannot be right", dialect: "3.1", kind: kinds.WildNumber, left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				h.raw(t, commitlog.Record{Topic: []byte("T"), SysFlag: message.FlagPrepared, QueueOffset: 1 << 60, Properties: []byte("PGROUP\x01g\x02")})
 			},
 		},
 		{
-			name: "a prepared message without a group", dialect: "3.1", kind: recovery.KindNoGroup, file: "commitlog", left: 10,
+			name: "a prepared message without a group", dialect: "3.1", kind: kinds.NoGroup, file: "commitlog", left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				h.raw(t, commitlog.Record{Topic: []byte("T"), SysFlag: message.FlagPrepared, QueueOffset: 3})
 			},
@@ -342,7 +343,7 @@ func TestEachWarning(t *testing.T) {
 			s = open(t, h.dir, nil)
 			require.Equal(t, tt.left > 0, s.Report().Trusted)
 			for _, w := range s.Report().Warnings {
-				require.Contains(t, []string{mappedfile.ForeignFile, config.BackupUsed, recovery.KindIdleQueues}, w.Kind, "%+v", w) // these stay
+				require.Contains(t, []string{mappedfile.ForeignFile, config.BackupUsed, kinds.IdleQueues}, w.Kind, "%+v", w) // these stay
 			}
 			require.NoError(t, s.Close(t.Context()))
 		})
@@ -369,7 +370,7 @@ func TestADamagedUnitIsNotAMissingMessage(t *testing.T) {
 func foreseen(all []recovery.Warning) (some []recovery.Warning) {
 	for _, w := range all {
 		switch w.Kind {
-		case recovery.KindUnsafeTopic, recovery.KindNumberTwice, recovery.KindWildNumber, recovery.KindNoGroup, recovery.KindNoPrepared:
+		case kinds.UnsafeTopic, kinds.NumberTwice, kinds.WildNumber, kinds.NoGroup, kinds.NoPrepared:
 			some = append(some, w)
 		}
 	}
@@ -417,6 +418,6 @@ func TestLiveDispatchWarnsInTheLog(t *testing.T) {
 	h.feed(t, s, commitlog.Record{Topic: []byte("a/b")})
 	require.NoError(t, s.Close(context.Background()))
 	require.Empty(t, s.Report().Warnings)
-	require.Contains(t, text.String(), recovery.KindNoTransaction)
-	require.Contains(t, text.String(), recovery.KindUnsafeTopic)
+	require.Contains(t, text.String(), kinds.NoTransaction)
+	require.Contains(t, text.String(), kinds.UnsafeTopic)
 }

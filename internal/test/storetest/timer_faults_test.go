@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -36,7 +37,7 @@ func TestTimerThatAnOpeningSkipsIsNoLongerCounted(t *testing.T) {
 		f, err := s.disk.OpenFile("commitlog/"+mappedfile.SegmentName(0), os.O_RDWR, 0)
 		require.NoError(t, err)
 		_, err = f.WriteAt([]byte("X"), offset+bodyAt)
-		require.NoError(t, errors.Join(err, f.Close(), s.disk.Remove(recovery.CheckpointFile)))
+		require.NoError(t, errors.Join(err, f.Close(), s.disk.Remove(derive.CheckpointFile)))
 		s.opts.Recovery.OnDamage = recovery.Skip
 		s.Store = open(t, "", s.opts)
 		require.EqualValues(t, 2, s.Stats().Timers)

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -124,7 +125,7 @@ func TestZerosWithoutAChecksumAreKeptUnlessAPowerCutExplainsThem(t *testing.T) {
 					return
 				}
 				require.Len(t, bodies(t, s, "T", 0), 1+tt.following)
-				require.Contains(t, fmt.Sprint(s.Report().Warnings), recovery.KindZeros)
+				require.Contains(t, fmt.Sprint(s.Report().Warnings), kinds.Zeros)
 				require.NoError(t, s.Abandon())
 			}
 		})

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Group reads the six messages of the topic In, and writes batches to the queues 0 and 1 of Out.
@@ -85,8 +85,8 @@ func (s *Store) Kill() *Store {
 	killed := golden.TempDir(s.tb)
 	require.NoError(s.tb, os.CopyFS(killed, os.DirFS(s.Dir)))
 	s.With(func(store *rocketstore.Store) { s.Commit(store, "c", 20) })
-	require.NoError(s.tb, os.RemoveAll(filepath.Join(killed, recovery.CommitLogDir)))
-	require.NoError(s.tb, os.Rename(filepath.Join(s.Dir, recovery.CommitLogDir), filepath.Join(killed, recovery.CommitLogDir)))
+	require.NoError(s.tb, os.RemoveAll(filepath.Join(killed, derive.CommitLogDir)))
+	require.NoError(s.tb, os.Rename(filepath.Join(s.Dir, derive.CommitLogDir), filepath.Join(killed, derive.CommitLogDir)))
 	s.Dir = killed
 	return s
 }
@@ -112,7 +112,7 @@ func (s *Store) Patch(at int64, b []byte) {
 }
 
 func (s *Store) segment(at int64) string {
-	return filepath.Join(s.Dir, recovery.CommitLogDir, mappedfile.SegmentName(at-at%s.Options.SegmentSize))
+	return filepath.Join(s.Dir, derive.CommitLogDir, mappedfile.SegmentName(at-at%s.Options.SegmentSize))
 }
 
 // Require opens the store, and compares the number of messages in Out and the offset of Group.

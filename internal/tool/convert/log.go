@@ -10,9 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // output is a new file that is written from start to end.
@@ -138,7 +138,7 @@ func (w *logWriter) roll() (err error) {
 		return err
 	}
 	w.next, w.limit = w.limit, w.limit+w.segmentSize
-	if w.segment, err = create(w.fsys, path.Join(recovery.CommitLogDir, mappedfile.SegmentName(w.next))); err != nil {
+	if w.segment, err = create(w.fsys, path.Join(derive.CommitLogDir, mappedfile.SegmentName(w.next))); err != nil {
 		return err
 	}
 	return w.segment.file.Truncate(w.segmentSize)

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -92,7 +93,7 @@ func (c *conversion) shouldCopy(name string) bool {
 		return c.targetIs5() && !c.hasTimers()
 	case compactlog.Root, tiered.IndexDir:
 		return true
-	case recovery.BatchQueueDir:
+	case derive.BatchQueueDir:
 		if c.targetIs5() && !c.report.Moved {
 			return true
 		}

@@ -56,7 +56,7 @@ func areaOf(name string) area {
 	switch top, _, _ := strings.Cut(name, "/"); {
 	case top == derive.LostAndFound || top == derive.OwnLostAndFound:
 		return inLost
-	case top == path.Dir(name) && (top == recovery.CommitLogDir || derive.IsNumberedLogFolder(top)):
+	case top == path.Dir(name) && (top == derive.CommitLogDir || derive.IsNumberedLogFolder(top)):
 		return inLog
 	case strings.HasPrefix(name, compactlog.LogRoot+"/"), strings.HasPrefix(name, compactlog.OwnRoot+"/") && path.Base(path.Dir(name)) == "log":
 		return inCompaction
@@ -81,7 +81,7 @@ func holdsOnlyNumbers(name string) bool {
 func (p *Plan) listFiles(ctx context.Context) error {
 	rawName := regexp.MustCompile(`^(([0-9a-f]{8})?\d{20}(\.\d+)*(\.delete)?|old\.\d+|compacted\..+\.\d+)$`)
 	segments := map[string]fs.FileInfo{}
-	for dirs := []string{recovery.CommitLogDir, "."}; len(dirs) > 0 && ctx.Err() == nil; dirs = dirs[1:] {
+	for dirs := []string{derive.CommitLogDir, "."}; len(dirs) > 0 && ctx.Err() == nil; dirs = dirs[1:] {
 		entries, err := p.fsys.ReadDir(dirs[0])
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !p.excuses(dirs[0], err) {
 			return err
@@ -98,7 +98,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 			switch {
 			case err != nil:
 				return err
-			case name == recovery.CommitLogDir, name == recovery.LockFile, name == layout.Reserve, strings.HasPrefix(name, derive.EraseJournal), holdsOnlyNumbers(name):
+			case name == derive.CommitLogDir, name == recovery.LockFile, name == layout.Reserve, strings.HasPrefix(name, derive.EraseJournal), holdsOnlyNumbers(name):
 			case strings.HasPrefix(e.Name(), layout.AsidePrefix) && strings.Count(name, "/") < 2: // Apply removes it
 			case e.IsDir():
 				dirs = append(dirs, name)
@@ -128,7 +128,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 
 // excuses reports whether the work can continue without a file or folder, and then records it as unreachable.
 func (p *Plan) excuses(name string, err error) bool {
-	if !errors.Is(err, fs.ErrPermission) || name == "." || name == recovery.IndexDir || strings.HasPrefix(name, recovery.CommitLogDir) {
+	if !errors.Is(err, fs.ErrPermission) || name == "." || name == recovery.IndexDir || strings.HasPrefix(name, derive.CommitLogDir) {
 		return false
 	}
 	p.cannotReach(name, "no permission to read it")

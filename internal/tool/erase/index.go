@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -64,7 +65,7 @@ func (p *Plan) planIndex(ctx context.Context) error {
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	id, err := recovery.Identify(p.fsys)
+	id, err := derive.Identify(p.fsys)
 	if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 		return err
 	}

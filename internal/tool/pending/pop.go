@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -41,7 +42,7 @@ func (l *lister) collectPops(ctx context.Context) {
 	jobs, err := timers.Jobs(ctx, l.dir, where)
 	if err != nil {
 		if ctx.Err() == nil {
-			l.report(unreadable(recovery.CommitLogDir, "popped messages are missing from the list", err))
+			l.report(unreadable(derive.CommitLogDir, "popped messages are missing from the list", err))
 		}
 		return
 	}
@@ -49,7 +50,7 @@ func (l *lister) collectPops(ctx context.Context) {
 		if file, ok := errors.AsType[*pops.FileError](err); ok {
 			l.report(unreadable(file.File, "popped messages are missing from the list", file.Err))
 		} else if !errors.Is(err, mappedfile.ErrCorrupt) { // the first pass has reported that
-			l.report(unreadable(recovery.CommitLogDir, "a record about jobs is ignored, so the list may be wrong", err))
+			l.report(unreadable(derive.CommitLogDir, "a record about jobs is ignored, so the list may be wrong", err))
 		}
 	}
 	l.jobs = jobs

@@ -14,12 +14,12 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 const afterCut = `run "storectl recover DIR" to rebuild what was removed, then "storectl check DIR"`
@@ -63,7 +63,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 			return nil, err
 		}
 	}
-	p.moveAside(recovery.CheckpointFile, "recovery then reads the whole log")
+	p.moveAside(derive.CheckpointFile, "recovery then reads the whole log")
 	p.dropTimerCache()
 	p.markUnclean()
 	return p.run(ctx, "cut", afterCut+p.archivesStay(false))
@@ -98,7 +98,7 @@ func (r *Repair) findDamage(ctx context.Context, stats *check.Stats) ([]finding.
 		if err != nil {
 			return nil, err
 		}
-		if path.Dir(f.File) != recovery.CommitLogDir || f.Severity != finding.Error {
+		if path.Dir(f.File) != derive.CommitLogDir || f.Severity != finding.Error {
 			continue
 		}
 		switch f.Kind {
@@ -203,10 +203,10 @@ func (p *plan) replace(file string, content []byte, why string) {
 
 // markUnclean adds a step that creates the abort file, so that the next opening recovers the store.
 func (p *plan) markUnclean() {
-	there, err := safefile.Exists(p.fsys, recovery.AbortFile)
+	there, err := safefile.Exists(p.fsys, layout.Abort)
 	p.err = cmp.Or(p.err, err)
 	if !there {
-		p.steps = append(p.steps, Step{Op: Place, File: recovery.AbortFile, content: []byte{}, Why: "the next opening must recover the store"})
+		p.steps = append(p.steps, Step{Op: Place, File: layout.Abort, content: []byte{}, Why: "the next opening must recover the store"})
 	}
 }
 
@@ -236,7 +236,7 @@ func (p *plan) cutStates(ctx context.Context, at int64) error {
 		keep = keep && s.CommitOffset < at
 	}
 	// The cut may remove only the end of a transaction. The steps of cutRedo show that.
-	cutsRedo := slices.ContainsFunc(p.steps, func(s Step) bool { return path.Dir(s.File) == recovery.RedoLogDir })
+	cutsRedo := slices.ContainsFunc(p.steps, func(s Step) bool { return path.Dir(s.File) == derive.RedoLogDir })
 	if keep && !cutsRedo {
 		return nil
 	}

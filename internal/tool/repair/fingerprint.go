@@ -86,7 +86,7 @@ func fingerprint(fsys mappedfile.FS, ignores func(name string) bool) (string, er
 			return nil
 		case err != nil || name == ".":
 			return err
-		case name == recovery.LostAndFound, name == derive.OwnLostAndFound, name == recovery.LockFile, name == layout.Reserve, name == compactlog.OwnRoot,
+		case name == derive.LostAndFound, name == derive.OwnLostAndFound, name == recovery.LockFile, name == layout.Reserve, name == compactlog.OwnRoot,
 			strings.HasPrefix(e.Name(), "."):
 			if e.IsDir() {
 				return fs.SkipDir

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -68,8 +69,8 @@ type storeFiles struct {
 func findStoreFiles(dir string, logs []string) (*storeFiles, error) {
 	s := &storeFiles{inodes: make(map[string]bool)}
 	for _, name := range []string{
-		recovery.CommitLogDir, recovery.QueueDir, layout.Extensions, recovery.BatchQueueDir, recovery.IndexDir, layout.Transactions,
-		recovery.CheckpointFile, recovery.LockFile,
+		derive.CommitLogDir, recovery.QueueDir, layout.Extensions, derive.BatchQueueDir, recovery.IndexDir, layout.Transactions,
+		derive.CheckpointFile, recovery.LockFile,
 	} {
 		logs = append(logs, filepath.Join(dir, name))
 	}
@@ -85,11 +86,11 @@ func findStoreFiles(dir string, logs []string) (*storeFiles, error) {
 			return nil, err
 		}
 		s.trees = append(s.trees, tree)
-		if filepath.Base(name) == recovery.CheckpointFile {
+		if filepath.Base(name) == derive.CheckpointFile {
 			s.add(tree)
 			continue
 		}
-		if filepath.Base(name) != recovery.CommitLogDir {
+		if filepath.Base(name) != derive.CommitLogDir {
 			continue
 		}
 		if files, err := os.ReadDir(tree); err == nil && len(files) > 0 {

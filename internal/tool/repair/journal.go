@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // State is the progress of a repair.
@@ -103,7 +102,7 @@ type Journal struct {
 
 // Dir returns the journal's folder in the store.
 func (j *Journal) Dir() string {
-	return path.Join(cmp.Or(j.keepDir, recovery.LostAndFound), journalPrefix+strconv.Itoa(j.Number))
+	return path.Join(cmp.Or(j.keepDir, derive.LostAndFound), journalPrefix+strconv.Itoa(j.Number))
 }
 
 const (

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -46,7 +47,7 @@ func TestAnInterruptedRepairDoesNotOverwriteLaterMessages(t *testing.T) {
 
 			_, err = rocketstore.Open(dir, nil)
 			refusal, _ := errors.AsType[*recovery.RefusedError](err)
-			require.Equal(t, recovery.KindHalfRepaired, refusal.Kind, "this release keeps its writers out")
+			require.Equal(t, kinds.HalfRepaired, refusal.Kind, "this release keeps its writers out")
 			require.ErrorContains(t, err, "--finish")
 
 			writer(t, dir, end)

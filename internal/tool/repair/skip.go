@@ -72,7 +72,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		}
 	}
 	if slices.ContainsFunc(p.lost, func(l Lost) bool { return l.Topic == names.OpTopic }) {
-		p.moveAside(recovery.CheckpointFile, "the next opening then finds the commits that have lost their op messages")
+		p.moveAside(derive.CheckpointFile, "the next opening then finds the commits that have lost their op messages")
 	}
 	if len(damaged) > 0 {
 		p.addUnitless(checked.Loss)

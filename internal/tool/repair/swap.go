@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -43,7 +44,7 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		}
 		return p.run(ctx, "swap", nextCheck)
 	}
-	trees := []string{recovery.QueueDir, recovery.IndexDir, recovery.StateTableDir, recovery.RedoLogDir}
+	trees := []string{recovery.QueueDir, recovery.IndexDir, derive.StateTableDir, derive.RedoLogDir}
 	if part.Topic != "" {
 		trees = []string{part.Tree()}
 	}
@@ -65,11 +66,11 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 			return nil, fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
-	if there, err := safefile.Exists(made, recovery.CheckpointFile); err != nil {
+	if there, err := safefile.Exists(made, derive.CheckpointFile); err != nil {
 		return nil, err
 	} else if there {
-		p.moveAside(recovery.CheckpointFile, "rebuilt")
-		p.place(made, recovery.CheckpointFile, recovery.CheckpointFile, "rebuilt")
+		p.moveAside(derive.CheckpointFile, "rebuilt")
+		p.place(made, derive.CheckpointFile, derive.CheckpointFile, "rebuilt")
 	}
 	outdated, err := p.swapTimers(made)
 	p.dropTimerCache()

@@ -170,7 +170,7 @@ func requireContent(ctx context.Context, dir string, logDirs []string) error {
 		return err
 	}
 	defer func() { _ = fsys.(io.Closer).Close() }() // only read
-	id, err := recovery.Identify(fsys)
+	id, err := derive.Identify(fsys)
 	if errors.Is(err, mappedfile.ErrCorrupt) {
 		return nil // opening the store reports the damage
 	}
@@ -206,7 +206,7 @@ func refuseOtherFiles(ctx context.Context, dir string, logDirs []string) error {
 		return err
 	}
 	defer func() { _ = fsys.(io.Closer).Close() }() // only read
-	id, err := recovery.Identify(fsys)
+	id, err := derive.Identify(fsys)
 	if errors.Is(err, mappedfile.ErrCorrupt) {
 		return nil // opening the store reports the damage
 	}

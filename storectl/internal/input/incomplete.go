@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -24,7 +24,7 @@ func ReportIncomplete(a *cli.App, d *read.Dir, from int64) {
 	}
 	report := func(f finding.Finding) {
 		cutShort := f.Kind == finding.ShortSegment && d.Clean() // a running broker may still be allocating the file
-		if cutShort || f.Kind == finding.Gap && f.To > from || f.Kind == recovery.KindMissing {
+		if cutShort || f.Kind == finding.Gap && f.To > from || f.Kind == kinds.Missing {
 			a.Finding(f)
 		}
 	}

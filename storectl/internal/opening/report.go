@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -35,8 +36,8 @@ type WarningRow struct {
 
 // LostUnasked reports whether messages were lost other than by an --on-damage choice.
 func LostUnasked(lost []LostRow, warnings []WarningRow) bool {
-	missing := len(lost) > 0 || slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == recovery.KindMissing && w.File == recovery.CommitLogDir })
-	return missing && !slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == recovery.KindCut || w.Kind == recovery.KindSkipped })
+	missing := len(lost) > 0 || slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Missing && w.File == derive.CommitLogDir })
+	return missing && !slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Cut || w.Kind == kinds.Skipped })
 }
 
 // Refusal describes why a store does not open, with the way out.
@@ -59,7 +60,7 @@ func adviceForFile(a *cli.App, c *mappedfile.CorruptError) string {
 	_, advised := remedy.Find[remedy.Phrase](c)
 	switch top, _, below := strings.Cut(c.File, "/"); {
 	case !below || advised:
-	case top == recovery.CommitLogDir, top == recovery.QueueDir, top == recovery.IndexDir, top == derive.TransactionDir:
+	case top == derive.CommitLogDir, top == recovery.QueueDir, top == recovery.IndexDir, top == derive.TransactionDir:
 		return "; " + remedy.Run("check").TextFor(a.Store()) + " names the repair"
 	}
 	return ""

@@ -47,7 +47,7 @@ func (n *Fresh) Undo() error {
 		return nil
 	}
 	var errs []error
-	for _, name := range append(input.EmptyStoreNames(), recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, derive.TransactionDir) {
+	for _, name := range append(input.EmptyStoreNames(), derive.CommitLogDir, recovery.QueueDir, recovery.IndexDir, derive.TransactionDir) {
 		errs = append(errs, os.RemoveAll(filepath.Join(n.dir, name)))
 	}
 	for _, dir := range n.logs {

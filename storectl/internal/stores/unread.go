@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -18,7 +19,7 @@ import (
 
 // IsRebuilt reports whether a directory holds nothing but files that rebuild writes.
 func IsRebuilt(d *read.Dir) bool {
-	written := []string{recovery.QueueDir, recovery.IndexDir, derive.TransactionDir, recovery.CheckpointFile}
+	written := []string{recovery.QueueDir, recovery.IndexDir, derive.TransactionDir, derive.CheckpointFile}
 	entries, err := volume.ReadDir(d.FS, ".")
 	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return !slices.Contains(written, e.Name()) && !strings.HasPrefix(e.Name(), "rebuild")
@@ -118,14 +119,14 @@ func warnOfOpened(a *cli.App, r *recovery.Report, readOnly bool) {
 			text = w.Refused.TextFor(a.Store())
 		}
 		switch {
-		case w.Kind == recovery.KindNotRead && !recovers:
+		case w.Kind == kinds.NotRead && !recovers:
 			WarnOfPart(a, w.File, w.Text)
-		case w.Kind == recovery.KindMissing && readOnly && !r.Unclean:
-			a.Finding(finding.Finding{Kind: recovery.KindMissing, Severity: finding.Error, File: w.File, Text: text})
-		case w.Kind == recovery.KindEmptyLog && readOnly:
+		case w.Kind == kinds.Missing && readOnly && !r.Unclean:
+			a.Finding(finding.Finding{Kind: kinds.Missing, Severity: finding.Error, File: w.File, Text: text})
+		case w.Kind == kinds.EmptyLog && readOnly:
 			a.Finding(finding.Finding{Kind: finding.EmptyLog, Severity: finding.Error, File: w.File, Text: text})
 		case readOnly || recovers:
-		case w.Kind == recovery.KindOffsetPastEnd, w.Kind == recovery.KindMissing: // the next opening may find no trace of these
+		case w.Kind == kinds.OffsetPastEnd, w.Kind == kinds.Missing: // the next opening may find no trace of these
 			a.Remark("warning: " + text)
 		}
 	}

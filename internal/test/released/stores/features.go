@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -86,7 +87,7 @@ func writeGap(ctx context.Context, dir string, o *rocketstore.Options) error {
 		w.put(ctx, "Gaps", 0, body)
 	}
 	w.keep(s.Close(ctx))
-	segment := filepath.Join(dir, recovery.CommitLogDir, mappedfile.SegmentName(0))
+	segment := filepath.Join(dir, derive.CommitLogDir, mappedfile.SegmentName(0))
 	b, err := os.ReadFile(segment)
 	w.keep(err)
 	w.keep(os.WriteFile(segment, bytes.Replace(b, []byte("damaged"), []byte("DAMAGED"), 1), 0o600))

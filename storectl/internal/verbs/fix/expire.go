@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -142,7 +143,7 @@ func warnOfStaleCounts(ctx context.Context, a *cli.App, dir string, opts *rocket
 		return err
 	}
 	if d.Refused != nil || slices.ContainsFunc(changes, func(c recovery.Change) bool {
-		return strings.HasPrefix(c.File, recovery.QueueDir) || strings.HasPrefix(c.File, path.Dir(recovery.StateTableDir))
+		return strings.HasPrefix(c.File, recovery.QueueDir) || strings.HasPrefix(c.File, path.Dir(derive.StateTableDir))
 	}) {
 		a.Missing(remedy.Errorf("the counts may be incomplete, because the store needs recovery; more delayed messages and "+
 			"transactions may wait: run %v first, then repeat the dry run", remedy.Run("recover")))
