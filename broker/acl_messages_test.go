@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // readers may read all topics but Secret. The administrator "bound" lists rights, the other one does not.
@@ -42,7 +43,7 @@ const readers = `accounts:
 func signing(p *peer, accessKey string) func(req *remoting.Command) *remoting.Command {
 	return func(req *remoting.Command) *remoting.Command {
 		req.Fields = append(remoting.Fields{}, req.Fields...)
-		(&remoting.Credentials{AccessKey: accessKey, SecretKey: "12345678"}).Sign(req)
+		remoting.Sign(req, &network.Credentials{AccessKey: accessKey, SecretKey: "12345678"})
 		return p.send(req)
 	}
 }

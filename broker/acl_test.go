@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // accessRules follows the example in RocketMQ's manual.
@@ -37,12 +38,12 @@ func TestRequestsNeedTheirRights(t *testing.T) {
 	o, _ := guarded(t)
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
-		user, admin := &remoting.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"}, &remoting.Credentials{AccessKey: "admin", SecretKey: "abc#def"}
-		liar := &remoting.Credentials{AccessKey: "RocketMQ", SecretKey: "87654321"}
-		ask := func(k *remoting.Credentials, req *remoting.Command) int32 {
+		user, admin := &network.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"}, &network.Credentials{AccessKey: "admin", SecretKey: "abc#def"}
+		liar := &network.Credentials{AccessKey: "RocketMQ", SecretKey: "87654321"}
+		ask := func(k *network.Credentials, req *remoting.Command) int32 {
 			req.Fields = append(remoting.Fields{}, req.Fields...)
 			if k != nil {
-				k.Sign(req)
+				remoting.Sign(req, k)
 			}
 			return p.send(req).Code
 		}
@@ -59,7 +60,7 @@ func TestRequestsNeedTheirRights(t *testing.T) {
 				remoting.Int("tranStateTableOffset", 0), remoting.Int("commitOrRollback", 12))
 		}
 		prepared := outgoing{topic: "No", body: "x", properties: "TRAN_MSG\x01true\x02PGROUP\x01PG\x02"}.request(remoting.SendMessageV2)
-		admin.Sign(prepared)
+		remoting.Sign(prepared, admin)
 		id := p.send(prepared).Fields.Get("msgId")
 		offset, err := strconv.ParseInt(id[16:], 16, 64)
 		require.NoError(t, err)
@@ -71,7 +72,7 @@ func TestRequestsNeedTheirRights(t *testing.T) {
 		reset := remoting.NewRequest(remoting.InvokeResetOffset, remoting.String("topic", "No"), remoting.String("group", "G"), remoting.Int("timestamp", 0))
 		for _, tt := range []struct {
 			name string
-			key  *remoting.Credentials
+			key  *network.Credentials
 			req  *remoting.Command
 			want int32
 		}{

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestAdministratorsEditAccountsAndPolicies(t *testing.T) {
@@ -20,7 +21,7 @@ func TestAdministratorsEditAccountsAndPolicies(t *testing.T) {
 			req := with(code, pairs...)
 			req.Body = []byte(body)
 			require.Contains(t, signing(p, "RocketMQ")(req).Remark, "not permitted")
-			(&remoting.Credentials{AccessKey: "admin", SecretKey: "abc#def"}).Sign(req)
+			remoting.Sign(req, &network.Credentials{AccessKey: "admin", SecretKey: "abc#def"})
 			resp := p.send(req)
 			require.Equal(t, want, resp.Code, resp.Remark)
 			return string(resp.Body) + resp.Fields.Get("version")

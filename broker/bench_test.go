@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // loopback is a broker on the disk behind a port of its own, and connections to it.
@@ -71,7 +72,7 @@ func BenchmarkSignedSend(b *testing.B) {
 	require.NoError(b, err)
 	b.Cleanup(client.Close)
 	req := sendOf("Wages", strings.Repeat("x", 128), "KEYS", "k1", "UNIQ_KEY", "7F0000010000000000000000000000AA", "TAGS", "TagA")
-	(&remoting.Credentials{AccessKey: "owner", SecretKey: "12345678"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: "owner", SecretKey: "12345678"})
 	b.ReportAllocs()
 	sendAll(b, []*remoting.Client{client}, started.Addr(), req, 64)
 }

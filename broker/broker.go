@@ -137,7 +137,7 @@ func (b *Broker) prepare(ctx context.Context, s core.Storage) error {
 			return err
 		}
 	}
-	encryption, err := o.TLS.Server(o.Logger)
+	encryption, err := remoting.ServerTLSOf(&o.TLS, o.Logger)
 	if err == nil {
 		plainSends := o.SendWorkers == 0 && o.Hooks.forCore() == nil
 		b.front, err = remote.New(b.ctx, &remote.Options{

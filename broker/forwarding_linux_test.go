@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -54,7 +55,7 @@ func TestAFormerLeaderPassesOnewaySendsOnAsTheClients(t *testing.T) {
 	former, leader := formerLeader(t)
 	connect := func(account string) *remoting.Client {
 		c, err := remoting.NewClient(&remoting.ClientOptions{
-			Credentials: &remoting.Credentials{AccessKey: account, SecretKey: "secret123"},
+			Credentials: &network.Credentials{AccessKey: account, SecretKey: "secret123"},
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 				return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).DialContext(ctx, "tcp", addr)
 			},

@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/plug"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // DefaultGRPCPort is the default for Options.GRPCPort.
@@ -180,14 +181,14 @@ func (o *Options) setGRPCEncryption(po *plug.PortOptions) error {
 	if mode, _ := remoting.TLSModeOf(&t, remoting.TLSPermissive); mode == remoting.TLSPermissive { // checkAccess has reported errors
 		t.Mode = "permissive"
 	}
-	if o.TLS == (TLS{}) {
+	if o.TLS == (network.TLS{}) {
 		po.TLS = sync.OnceValues(func() (*tls.Config, error) { // making a key takes longer than all the rest of a start
-			s, err := t.Server(nil)
+			s, err := remoting.ServerTLSOf(&t, nil)
 			return s.Config, err
 		})
 		return nil
 	}
-	s, err := t.Server(o.Logger)
+	s, err := remoting.ServerTLSOf(&t, o.Logger)
 	po.OnlyTLS = s.Mode == remoting.TLSEnforcing
 	if s.Mode != remoting.TLSDisabled {
 		po.TLS = func() (*tls.Config, error) { return s.Config, nil }

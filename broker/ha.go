@@ -15,21 +15,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replica"
 )
-
-// Protection names the credentials for the HA port and the port of a group. Set SecretFile to a file with at least 32
-// random characters, or TLSDir to a folder with ca.crt, tls.crt and tls.key. The zero value means no protection.
-//
-// Its fields:
-//
-//	// SecretFile holds one line of at least 32 random characters, the same on all sides. Further lines of the form
-//	// "accept SECRET" admit peers with another secret while the secret is changed. Setting: haSecretFile.
-//	SecretFile string
-//	// TLSDir holds the PEM files ca.crt, tls.crt and tls.key. Every certificate that ca.crt has signed is admitted.
-//	// The last two files are read again after a change. Setting: haTLSDir.
-//	TLSDir string
-type Protection = protect.Files
 
 // loadHAKeys reads the files of HAProtection once, so that a member does not need them at a failover.
 func (o *Options) loadHAKeys() (err error) {
@@ -79,7 +67,7 @@ func listenHA(ctx context.Context, o *Options) net.Listener {
 	}
 	o.HA = false
 	d, _ := o.filled() // New reports invalid options
-	if d.restrictsClients() && len(d.HAAllowed) == 0 && d.HAProtection == (Protection{}) {
+	if d.restrictsClients() && len(d.HAAllowed) == 0 && d.HAProtection == (network.Protection{}) {
 		d.Logger.Warn("the HA port stays closed, because it would bypass the protection of the client port: set haSecretFile, haTLSDir or haAllowedAddresses to open it")
 		return nil
 	}

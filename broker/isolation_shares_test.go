@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // A stranger keeps all limits full, in a random order and across restarts. In each round, the owner of Wages connects again,
@@ -48,7 +49,7 @@ type exhaustion struct {
 // start makes a request that may wait. The channel receives nil if the broker closes the connection.
 func (h *exhaustion) start(p *peer, account string, req *remoting.Command) <-chan *remoting.Command {
 	answer := make(chan *remoting.Command, 1)
-	(&remoting.Credentials{AccessKey: account, SecretKey: "12345678"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: account, SecretKey: "12345678"})
 	go func() {
 		resp, _ := p.c.Call(h.t.Context(), "broker", req)
 		answer <- resp

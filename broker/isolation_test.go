@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 var isolationSeeds = flag.Int("isolation.seeds", 0, "number of histories in TestNoAccountReachesTheMessagesOfAnother")
@@ -209,7 +210,7 @@ func (h *tenancy) intrude() {
 		endTimestamp=9999999999999 timestamp=-1 isForce=true`, topic, group, oneOf(h, strconv.FormatInt(offset, 10), strconv.FormatInt(offset, 10), h.number()), offset,
 		h.number(), h.number(), h.number(), oneOf(h, 8, 12), oneOf(h, 1, -1)))...)
 	req.Fields.Set("extraInfo", fmt.Sprint("0 ", time.Now().UnixMilli()-2000, " 1000 0 1 broker-a 0 ", h.number()))
-	(&remoting.Credentials{AccessKey: "stranger", SecretKey: "12345678"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: "stranger", SecretKey: "12345678"})
 	resp, err := h.stranger.c.Call(h.t.Context(), "broker", req)
 	if err != nil {
 		require.Equal(h.t, remoting.QueryConsumerOffset, code, "only that refusal closes the connection: %v", err)

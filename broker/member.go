@@ -13,7 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/broker/internal/remote"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -61,7 +63,7 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	if len(opts.NameServers) > 0 {
 		findable = m.reach.Answering
 	}
-	link := &peerrpc.Link{Serves: func() bool { return m.Broker() != nil }, Adopt: m.adopt, Plain: opts.TLS == TLS{} || opts.TLS.Mode == "disabled"}
+	link := &peerrpc.Link{Serves: func() bool { return m.Broker() != nil }, Adopt: m.adopt, Plain: opts.TLS == network.TLS{} || opts.TLS.Mode == "disabled"}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
 	linked := peerrpc.WithLink(peerrpc.WithEndpoint(ctx, &m.opts.memberParts.link.Desk), link)
@@ -105,7 +107,7 @@ func (m *Member) checkCanServe(ctx context.Context) error {
 		return err
 	}
 	defer b.cancel()
-	if _, err := m.opts.TLS.Server(m.opts.Logger); err != nil {
+	if _, err := remoting.ServerTLSOf(&m.opts.TLS, m.opts.Logger); err != nil {
 		return optionsError([]error{err})
 	}
 	m.hooks.Store(b.storeOptions())

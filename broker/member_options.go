@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/wire/ownaddr"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // forMember returns the options of the Broker that a member runs. The addresses default to its entry in Peers.
@@ -28,7 +29,7 @@ func (o *Options) forMember(ctx context.Context) (Options, error) {
 	if d.Store.LockWait != 0 { // before the ports, which the old process may still have
 		errs = append(errs, storedir.ErrMemberWaits)
 	}
-	if d.restrictsClients() && d.HAProtection == (Protection{}) {
+	if d.restrictsClients() && d.HAProtection == (network.Protection{}) {
 		errs = append(errs, errors.New("the group's port would bypass the access rules, hook or TLS of the client port: "+protect.Advice))
 	}
 	if len(errs) > 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // guardedSet is a group whose members each have a file of access rules and one of settings.
@@ -26,10 +27,10 @@ type guardedSet struct {
 	options map[string]*broker.Options
 }
 
-func newSecret(t *testing.T) broker.Protection {
+func newSecret(t *testing.T) network.Protection {
 	file := filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(file, []byte(rand.Text()+rand.Text()), 0o600))
-	return broker.Protection{SecretFile: file}
+	return network.Protection{SecretFile: file}
 }
 
 func startGuardedSet(t *testing.T) *guardedSet {
@@ -57,7 +58,7 @@ func (g *guardedSet) start(addr string) {
 
 // administer repeats a request until a leader accepts it with a remark that matches.
 func (g *guardedSet) administer(req *remoting.Command, remark string) (leader string) {
-	(&remoting.Credentials{AccessKey: "admin", SecretKey: "abc#def"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: "admin", SecretKey: "abc#def"})
 	g.await(func() bool {
 		for leader = range g.members {
 			if resp, err := g.call(leader, req); err == nil && resp.Code == remoting.Success {
@@ -85,7 +86,7 @@ func TestRulesAndSettingsHoldOnTheNextLeader(t *testing.T) {
 
 	send := func(addr, secret string, size int) int32 {
 		req := sendOf("T", strings.Repeat("x", size))
-		(&remoting.Credentials{AccessKey: "RocketMQ", SecretKey: secret}).Sign(req)
+		remoting.Sign(req, &network.Credentials{AccessKey: "RocketMQ", SecretKey: secret})
 		if resp, err := g.call(addr, req); err == nil {
 			return resp.Code
 		}
@@ -125,7 +126,7 @@ func TestAMemberThatWasDownNeverServesADeletedAccount(t *testing.T) {
 	g.administer(with(remoting.DeleteUser, "username", "RocketMQ"), "not yet saved on "+absent)
 	g.start(absent)
 	req := with(remoting.GetAllTopicConfig)
-	(&remoting.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"})
 	g.await(func() bool {
 		resp, err := g.call(absent, req)
 		if err == nil && resp.Code == remoting.Success {

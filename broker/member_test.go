@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestClientsFindTheNextLeaderWithItsTopics(t *testing.T) {
@@ -99,7 +100,7 @@ func TestMemberOptionsAreChecked(t *testing.T) {
 		"need one name":       {Peers: []string{a}},
 		"brokerId":            {Name: "n", Peers: []string{a}, ID: 1},
 		"bypass the access":   {Name: "n", Peers: []string{a}, ACLFile: "acl.yml", HAAllowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}},
-		"TLS of the client":   {Name: "n", Peers: []string{a}, TLS: broker.TLS{ClientAuth: "require"}},
+		"TLS of the client":   {Name: "n", Peers: []string{a}, TLS: network.TLS{ClientAuth: "require"}},
 		"remove members":      {Name: "n", Peers: []string{a}, BindAddress: "0.0.0.0", NoACL: true},
 	} {
 		o.Dir = t.TempDir()

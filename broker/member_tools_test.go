@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -20,13 +21,13 @@ import (
 type clusterTool struct {
 	*guardedSet
 	order []string
-	keys  remoting.Credentials
+	keys  network.Credentials
 }
 
 // newClusterTool starts a group in which only signatures give rights.
 func newClusterTool(t *testing.T) *clusterTool {
 	g := startGuardedSet(t)
-	return &clusterTool{g, slices.Sorted(maps.Keys(g.members)), remoting.Credentials{AccessKey: "admin", SecretKey: "abc#def"}}
+	return &clusterTool{g, slices.Sorted(maps.Keys(g.members)), network.Credentials{AccessKey: "admin", SecretKey: "abc#def"}}
 }
 
 // lead makes a member the leader, and waits until all members serve.
@@ -44,9 +45,9 @@ func (c *clusterTool) lead(place int) {
 	}
 }
 
-func (c *clusterTool) ask(addr string, keys remoting.Credentials, req *remoting.Command) (*remoting.Command, error) {
+func (c *clusterTool) ask(addr string, keys network.Credentials, req *remoting.Command) (*remoting.Command, error) {
 	signed := withText(remoting.NewRequest(req.Code, slices.Clone(req.Fields)...), string(req.Body))
-	keys.Sign(signed)
+	remoting.Sign(signed, &keys)
 	return c.call(addr, signed)
 }
 
@@ -86,7 +87,7 @@ func (c *clusterTool) changes(req *remoting.Command, look int32, text string, th
 func (c *clusterTool) requireValid(user, password string, valid bool) {
 	c.t.Helper()
 	for _, addr := range c.order {
-		resp, err := c.ask(addr, remoting.Credentials{AccessKey: user, SecretKey: password}, with(remoting.GetAllTopicConfig))
+		resp, err := c.ask(addr, network.Credentials{AccessKey: user, SecretKey: password}, with(remoting.GetAllTopicConfig))
 		require.NoError(c.t, err)
 		require.Equal(c.t, valid, resp.Code == remoting.Success, "%s on %s: %s", user, addr, resp.Remark)
 	}
@@ -155,7 +156,7 @@ func TestChangesOfRulesThroughAFollower(t *testing.T) {
 	c := newClusterTool(t)
 	c.lead(2)
 	admin, follower := c.keys, c.order[0]
-	through := func(keys remoting.Credentials, req *remoting.Command) error {
+	through := func(keys network.Credentials, req *remoting.Command) error {
 		resp, err := c.ask(follower, keys, req)
 		if err == nil && resp.Code != remoting.Success {
 			return errors.New(resp.Remark)
@@ -165,7 +166,7 @@ func TestChangesOfRulesThroughAFollower(t *testing.T) {
 	deletion := with(remoting.DeleteUser, "username", "RocketMQ")
 
 	// They need their rights, and a mistyped name is refused.
-	require.ErrorContains(t, through(remoting.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"}, deletion), "not permitted")
+	require.ErrorContains(t, through(network.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"}, deletion), "not permitted")
 	require.ErrorContains(t, through(admin, with(remoting.DeleteUser, "username", "RocketMq")), "does not exist")
 
 	// One request is enough. Its receipt does not serve another signature.
@@ -173,7 +174,7 @@ func TestChangesOfRulesThroughAFollower(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, through(admin, deletion))
 	c.requireValid("RocketMQ", "12345678", false)
-	require.ErrorContains(t, through(remoting.Credentials{AccessKey: "admin", SecretKey: "guessed"}, deletion), "signature refused")
+	require.ErrorContains(t, through(network.Credentials{AccessKey: "admin", SecretKey: "guessed"}, deletion), "signature refused")
 
 	// The receipt ends when the user returns by an edit of the files.
 	for _, o := range c.options {

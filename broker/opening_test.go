@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -169,7 +170,7 @@ func TestABrokerStartsWithAnUnknownRightAndWarns(t *testing.T) {
 	require.Regexp(t, `WARN.*unknown right counts as DENY.* line=5 accessKey=a field=defaultTopicPerm found=ALLOW`, openingLog(t, o))
 	inWorld(t, o, func(_ *testing.T, w *world) {
 		req := sendOf("T", "x")
-		(&remoting.Credentials{AccessKey: "a", SecretKey: "b"}).Sign(req)
+		remoting.Sign(req, &network.Credentials{AccessKey: "a", SecretKey: "b"})
 		w.peer().expect(remoting.Success, req)
 	})
 }

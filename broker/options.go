@@ -24,6 +24,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // DefaultPort is the default for Options.Port.
@@ -58,7 +59,7 @@ type Options struct {
 	// HAProtection makes the HA port and the port of a group encrypt, and require credentials. RocketMQ's slaves cannot
 	// use such a port. A member needs it beyond loopback, and with ACL, Hooks.Before or enforced TLS. Settings: haSecretFile,
 	// haTLSDir.
-	HAProtection Protection
+	HAProtection network.Protection
 	haKeys       *protect.Keys // loaded from HAProtection
 	// NameServers are the host:port of all name servers to register with. Java: namesrvAddr.
 	NameServers []string
@@ -197,7 +198,7 @@ type Options struct {
 	// com.rocketmq.remoting.frameMaxLength.
 	MaxConns, MaxFrame int
 	// TLS configures encrypted connections. The zero value refuses them, except on the gRPC port.
-	TLS TLS
+	TLS network.TLS
 	// NameServerTLS, if not nil, encrypts the connections to name servers.
 	NameServerTLS *tls.Config
 	// ACLFile turns on access control by a plain_acl.yml. The file is reloaded when it changes. ACL alone does so with the
@@ -234,24 +235,6 @@ type Options struct {
 	disk               diskSettings
 	logSize, queueSize spellings
 }
-
-// TLS holds the encryption settings, the same as in package namesrv.
-//
-// Its fields:
-//
-//	// Mode is disabled, permissive (both kinds are accepted) or enforcing. Required client certificates allow only enforcing.
-//	// Default: enforcing with them, permissive with a certificate, otherwise disabled. Without a certificate, the other modes
-//	// generate a self-signed one. Java: tls.server.mode.
-//	Mode string
-//	// CertFile and KeyFile are PEM files. They are loaded again after a change. Java: tls.server.certPath,
-//	// tls.server.keyPath.
-//	CertFile, KeyFile string
-//	// TrustFile has the certificates that may sign clients' certificates. It needs ClientAuth, which is none, optional or
-//	// require. Java: tls.server.trustCertPath, tls.server.need.client.auth.
-//	TrustFile, ClientAuth string
-//	// Config, if not nil, is used instead of the files. With GetConfigForClient, it needs Mode.
-//	Config *tls.Config
-type TLS = remoting.TLSSettings
 
 // ErrOptions matches all errors about invalid options.
 var ErrOptions = errors.New("broker options")

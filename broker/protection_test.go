@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replica"
 )
 
@@ -39,7 +40,7 @@ func TestAProtectionThatIsSetInPartIsRefused(t *testing.T) {
 		require.ErrorIs(t, err, broker.ErrOptions, list)
 		require.ErrorContains(t, err, want, list)
 	}
-	for want, settings := range map[string]broker.TLS{
+	for want, settings := range map[string]network.TLS{
 		"enforcing":          {Mode: "permissive", Config: &tls.Config{ClientAuth: tls.RequireAnyClientCert}},
 		"replaces":           {ClientAuth: "require", Config: &tls.Config{}},
 		"GetConfigForClient": {Config: &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return nil, nil }}},

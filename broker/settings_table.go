@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 type setting = properties.Setting[Options]
@@ -29,7 +30,7 @@ const (
 // supportedSettings returns the one table of the settings that a broker applies, under RocketMQ's names where it has one.
 // It serves files, flags, getBrokerConfig and updateBrokerConfig. A live setting must reach forCore or changeStore.
 func supportedSettings() []setting {
-	encryption := remoting.TLSProperties(func(o *Options) *TLS { return &o.TLS })
+	encryption := remoting.TLSProperties(func(o *Options) *network.TLS { return &o.TLS })
 	return slices.Concat(identitySettings(), encryption, serviceSettings(), assignmentSettings(), timerSettings(), storeSettings(), memberSettings(), grpcSettings(), tieredSettings(), homeSettings())
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
@@ -111,7 +112,7 @@ func TestASpreadBatchNeedsTheRightToItsTopic(t *testing.T) {
 	inWorld(t, o, func(t *testing.T, w *world) {
 		for topic, want := range map[string]int32{"T": remoting.Success, "No": remoting.SystemError} {
 			req := spread(topic, outgoing{body: "x"})
-			(&remoting.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"}).Sign(req)
+			remoting.Sign(req, &network.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"})
 			require.Equal(t, want, w.together(req)[0].Code)
 		}
 	})

@@ -3,17 +3,8 @@ package broker
 import (
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/latency"
+	"github.com/rocketstore/rocketstore/network"
 )
-
-// Latencies is a histogram. Bucket i counts durations from 2^(i-1) up to 2^i microseconds.
-//
-// Its methods:
-//
-//	Bound(i int) time.Duration
-//	Count() (all int64)
-//	Percentile(share float64) time.Duration
-type Latencies = latency.Histogram
 
 // Stats is a snapshot of a broker's counters.
 type Stats struct {
@@ -33,7 +24,7 @@ type Stats struct {
 	Sent, SentBytes, SendsRefused, Sends int64
 	// Puts holds the durations of successful sends inside the broker, including the wait for the disk. PutTime is their
 	// sum.
-	Puts    Latencies
+	Puts    network.Latencies
 	PutTime time.Duration
 	// Pulled counts delivered messages, PulledBytes their record bytes, and Held the waiting pulls.
 	Pulled, PulledBytes, Held int64

@@ -16,12 +16,13 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // signedSend stores a message of the given size as the administrator of accessRules.
 func (p *peer) signedSend(size int) {
 	req := outgoing{topic: "T", body: strings.Repeat("x", size)}.request(remoting.SendMessageV2)
-	(&remoting.Credentials{AccessKey: "admin", SecretKey: "abc#def"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: "admin", SecretKey: "abc#def"})
 	resp := p.send(req)
 	require.Equal(p.w.t, remoting.Success, resp.Code, resp.Remark)
 }
@@ -98,7 +99,7 @@ func TestManyClientsMayBeginWithALargeSlowRequest(t *testing.T) {
 	withRules, _ := guarded(t)
 	req := remoting.NewRequest(remoting.GetMaxOffset, queueFields("T", 0)...)
 	req.Body = make([]byte, 8<<20)
-	(&remoting.Credentials{AccessKey: "admin", SecretKey: "abc#def"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: "admin", SecretKey: "abc#def"})
 	frame, err := remoting.AppendFrame(nil, req)
 	require.NoError(t, err)
 	for pause, o := range map[time.Duration]broker.Options{800 * time.Millisecond: withRules, 5 * time.Second: small("4.9")} {

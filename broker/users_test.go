@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 const alicePassword = "made-up-password"
@@ -36,7 +37,7 @@ func TestUsersOfACL2SurviveWithAndWithoutAConversion(t *testing.T) {
 		b, client := onLoopback(t, o), newClient(t)
 		send := func(topic, password string) bool {
 			req := sendOf(topic, "x")
-			(&remoting.Credentials{AccessKey: "alice", SecretKey: password}).Sign(req)
+			remoting.Sign(req, &network.Credentials{AccessKey: "alice", SecretKey: password})
 			resp, err := client.Call(t.Context(), b.Addr(), req)
 			require.NoError(t, err)
 			return resp.Code == remoting.Success

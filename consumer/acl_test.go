@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestTheFirstErrorOfARefusedConsumerIsTheBrokersReason(t *testing.T) {
@@ -26,7 +26,7 @@ func TestTheFirstErrorOfARefusedConsumerIsTheBrokersReason(t *testing.T) {
 				w.brokers["a"].opts.ACL, w.brokers["a"].opts.ACLFile = true, file
 				w.start("a")
 				o := w.options("one", nil, "T")
-				o.ClientOptions.Credentials = &consumer.Credentials{AccessKey: "reader-key", SecretKey: "reader-secret"}
+				o.ClientOptions.Credentials = &network.Credentials{AccessKey: "reader-key", SecretKey: "reader-secret"}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				var first error

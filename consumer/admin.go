@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -33,7 +34,7 @@ func (c *Consumer) serve(ctx context.Context, req *remoting.Command) *remoting.C
 
 // serveReset moves queues to the offsets that an administrator chose.
 func (c *Consumer) serveReset(ctx context.Context, req *remoting.Command) *remoting.Command {
-	offsets, err := ParseOffsets(req.Body)
+	offsets, err := route.ParseOffsets(req.Body)
 	if err != nil {
 		return req.Refuse(remoting.SystemError, "%v", err)
 	}
@@ -65,7 +66,7 @@ func (c *Consumer) appendStatus(b []byte, topic string) []byte {
 			b = append(b, ',')
 		}
 		first = false
-		b = append(appendQueue(b, p.Queue), ':')
+		b = append(route.AppendQueue(b, p.Queue), ':')
 		b = strconv.AppendInt(b, p.Committed, 10)
 	}
 	return append(b, "}}"...)
@@ -78,7 +79,7 @@ func (c *Consumer) appendRunningInfo(b []byte) []byte {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = append(appendQueue(b, p.Queue), `:{"commitOffset":`...)
+		b = append(route.AppendQueue(b, p.Queue), `:{"commitOffset":`...)
 		b = strconv.AppendInt(b, p.Committed, 10)
 		b = strconv.AppendInt(append(b, `,"cachedMsgCount":`...), int64(p.Cached), 10)
 		b = append(b, `,"droped":false,"lastConsumeTimestamp":0,"lastLockTimestamp":0,"lastPullTimestamp":0,"locked":`...)

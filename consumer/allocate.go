@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"crypto/md5" //nolint:gosec // not for security: the ring must be the one of the Java clients
 	"encoding/binary"
 	"slices"
@@ -8,13 +9,12 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/wire/convention"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // Strategy computes one member's share of a topic's queues. All members of a group must use the same strategy, so that
 // the shares are disjoint and cover all queues. An unlisted member gets no queues.
 type Strategy interface {
-	// Name returns RocketMQ's name for the strategy.
-	Name() string
 	// Allocate returns the queues of one topic that belong to client self. Both lists are sorted and must not be modified.
 	Allocate(group, self string, queues []Queue, clients []string) []Queue
 }
@@ -33,9 +33,6 @@ var (
 // AllocateMessageQueueAveragely.
 type Average struct{}
 
-// Name implements [Strategy].
-func (Average) Name() string { return "AVG" }
-
 // Allocate implements [Strategy].
 func (Average) Allocate(_, self string, queues []Queue, clients []string) []Queue {
 	k := slices.Index(clients, self)
@@ -48,9 +45,6 @@ func (Average) Allocate(_, self string, queues []Queue, clients []string) []Queu
 // Circle assigns queues round-robin. Java: AllocateMessageQueueAveragelyByCircle.
 type Circle struct{}
 
-// Name implements [Strategy].
-func (Circle) Name() string { return "AVG_BY_CIRCLE" }
-
 // Allocate implements [Strategy].
 func (Circle) Allocate(_, self string, queues []Queue, clients []string) []Queue {
 	k := slices.Index(clients, self)
@@ -62,9 +56,6 @@ func (Circle) Allocate(_, self string, queues []Queue, clients []string) []Queue
 
 // Fixed assigns the listed queues, regardless of other members. Java: AllocateMessageQueueByConfig.
 type Fixed struct{ Queues []Queue }
-
-// Name implements [Strategy].
-func (Fixed) Name() string { return "CONFIG" }
 
 // Allocate implements [Strategy]. Queues of other topics are left out.
 func (f Fixed) Allocate(_, _ string, queues []Queue, _ []string) (share []Queue) {
@@ -79,9 +70,6 @@ func (f Fixed) Allocate(_, _ string, queues []Queue, _ []string) (share []Queue)
 // MachineRoom uses only brokers named "room@name" whose room is in the list, and divides their queues evenly
 // (AllocateMessageQueueByMachineRoom).
 type MachineRoom struct{ Rooms []string }
-
-// Name implements [Strategy].
-func (MachineRoom) Name() string { return "MACHINE_ROOM" }
 
 // Allocate implements [Strategy].
 func (m MachineRoom) Allocate(_, self string, queues []Queue, clients []string) []Queue {
@@ -122,9 +110,6 @@ type NearbyRoom struct {
 	ClientRoom func(id string) string
 }
 
-// Name implements [Strategy].
-func (n NearbyRoom) Name() string { return "MACHINE_ROOM_NEARBY-" + n.within().Name() }
-
 func (n NearbyRoom) within() Strategy {
 	if n.Within == nil {
 		return Average{}
@@ -152,7 +137,7 @@ func (n NearbyRoom) Allocate(group, self string, queues []Queue, clients []strin
 	}
 	own := n.ClientRoom(self)
 	share = n.within().Allocate(group, self, queuesIn[own], clientsIn[own])
-	slices.SortFunc(rooms, compareText)
+	slices.SortFunc(rooms, route.CompareText)
 	for _, room := range rooms {
 		if len(clientsIn[room]) == 0 {
 			share = append(share, n.within().Allocate(group, self, queuesIn[room], clients)...)
@@ -168,9 +153,6 @@ type ConsistentHash struct {
 	Points int
 }
 
-// Name implements [Strategy].
-func (ConsistentHash) Name() string { return "CONSISTENT_HASH" }
-
 // point is a position on the hash ring.
 type point struct {
 	hash   uint32
@@ -184,12 +166,8 @@ func (c ConsistentHash) Allocate(_, self string, queues []Queue, clients []strin
 	}
 	ring := c.ring(clients)
 	for _, q := range queues {
-		at, _ := slices.BinarySearchFunc(ring, ringHash(javaName(q)), func(p point, h uint32) int {
-			if p.hash < h {
-				return -1
-			}
-			return 1 // find the first point at or above h
-		})
+		// at is the first point at or above the queue's hash.
+		at, _ := slices.BinarySearchFunc(ring, ringHash(javaName(q)), func(p point, h uint32) int { return cmp.Compare(p.hash, h) })
 		if ring[at%len(ring)].client == self {
 			share = append(share, q)
 		}
@@ -214,12 +192,7 @@ func (c ConsistentHash) ring(clients []string) []point {
 	for h, id := range byHash {
 		ring = append(ring, point{h, id})
 	}
-	slices.SortFunc(ring, func(a, b point) int {
-		if a.hash < b.hash {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(ring, func(a, b point) int { return cmp.Compare(a.hash, b.hash) })
 	return ring
 }
 

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // at names a queue.
@@ -21,7 +22,7 @@ func queues(n, brokers int) (list []consumer.Queue) {
 	for i := range n {
 		list = append(list, consumer.Queue{Topic: "T", BrokerName: fmt.Sprintf("room%d@broker-%d", i%brokers, i%brokers), QueueID: int32(i / brokers)})
 	}
-	slices.SortFunc(list, consumer.CompareQueues)
+	slices.SortFunc(list, route.CompareQueues)
 	return list
 }
 
@@ -70,7 +71,7 @@ func TestCircleDealsOneByOne(t *testing.T) {
 
 func TestOneWhoIsNotInTheListHasNoShare(t *testing.T) {
 	for _, s := range strategies() {
-		require.Empty(t, s.Allocate("G", "stranger", queues(8, 2), clients(3)), s.Name())
+		require.Empty(t, s.Allocate("G", "stranger", queues(8, 2), clients(3)), "%T", s)
 	}
 }
 
@@ -99,7 +100,7 @@ func TestSharesCoverAllQueuesOnce(t *testing.T) {
 			for _, id := range members {
 				got = append(got, s.Allocate("G", id, slices.Clone(all), slices.Clone(members))...)
 			}
-			require.ElementsMatch(t, all, got, s.Name())
+			require.ElementsMatch(t, all, got, "%T", s)
 		}
 	})
 }
@@ -114,7 +115,7 @@ func TestQueuesAndNamesAreInTheOrderOfJava(t *testing.T) {
 	list := []consumer.Queue{
 		at("T", "b", 10), at("T", "b", 9), at("T", "a", 11), at("S", "z", 99), at("T\uFF5E", "b", 0), at("T\U0001F600", "b", 0), at("TT", "b", 0),
 	}
-	slices.SortFunc(list, consumer.CompareQueues)
+	slices.SortFunc(list, route.CompareQueues)
 	require.Equal(t, []consumer.Queue{
 		at("S", "z", 99), at("T", "a", 11), at("T", "b", 9), at("T", "b", 10), at("TT", "b", 0), at("T\U0001F600", "b", 0), at("T\uFF5E", "b", 0),
 	}, list, "a character beyond U+FFFF is two code units from D800 on, so before U+FF5E")

@@ -14,6 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/producer"
 )
 
 // Consumer is a push consumer, which unlike a [Puller] shares the queues with the other members of its group. Its methods may be
@@ -47,7 +49,7 @@ type Consumer struct {
 
 	balancing sync.Mutex // held by one rebalance
 	mu        sync.Mutex
-	subs      map[string]*Subscription // by topic, with the namespace; the retry topic included
+	subs      map[string]*subscription // by topic, with the namespace; the retry topic included
 	announced map[string]int64         // subscription version that brokers know, by topic
 	queues    map[Queue]*queueState
 	leaving   map[Queue]struct{}   // released queues whose listener is still running
@@ -84,19 +86,19 @@ func Start(ctx context.Context, o *Options) (*Consumer, error) {
 
 // newConsumer creates a consumer without starting it.
 func newConsumer(ctx context.Context, opts *Options) (*Consumer, error) {
-	network, err := connect(opts.Client, &opts.ClientOptions)
+	conn, err := connect(opts.Client, &opts.ClientOptions)
 	if err != nil {
 		return nil, err
 	}
 	c := &Consumer{
-		opts: *opts, net: network, kick: make(chan struct{}, 1), started: time.Now(), byLoop: opts.Listener == nil,
+		opts: *opts, net: conn, kick: make(chan struct{}, 1), started: time.Now(), byLoop: opts.Listener == nil,
 		limits: limits{opts.MaxCached, opts.MaxCachedBytes, opts.MaxSpan},
-		subs:   map[string]*Subscription{}, announced: map[string]int64{}, queues: map[Queue]*queueState{}, leaving: map[Queue]struct{}{},
+		subs:   map[string]*subscription{}, announced: map[string]int64{}, queues: map[Queue]*queueState{}, leaving: map[Queue]struct{}{},
 		ends:  map[string]topicEnds{},
 		turns: turns{ready: make(chan struct{}, 1)}, orderly: make(chan struct{}, opts.Workers),
 		offers: make(chan *offer), errs: make(chan error, 16),
 	}
-	c.group = network.Namespace().Wrap(opts.Group)
+	c.group = conn.Namespace().Wrap(opts.Group)
 	c.retry = names.RetryPrefix + c.group
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	c.listen, c.quit = context.WithCancel(context.WithoutCancel(ctx))
@@ -118,9 +120,9 @@ func (c *Consumer) disconnect() {
 }
 
 // connect returns the shared client, or creates one.
-func connect(shared *Client, own *ClientOptions) (*Client, error) {
+func connect(shared *producer.Client, own *ClientOptions) (*client.Client, error) {
 	if shared != nil {
-		return shared, nil
+		return (*client.Client)(shared), nil
 	}
 	c, err := client.New(own)
 	if err != nil {
@@ -155,7 +157,7 @@ func (c *Consumer) start(ctx context.Context) error {
 		c.store = store
 	} else {
 		c.store = &groupStore{net: c.net, group: c.group}
-		c.subs[c.retry] = &Subscription{Topic: c.retry, Expression: everything, Version: now}
+		c.subs[c.retry] = &subscription{Topic: c.retry, Expression: everything, Version: now}
 	}
 	if c.opts.Trace != nil {
 		if err := c.opts.Trace.Start(c.listen); err != nil {
@@ -195,7 +197,7 @@ func (c *Consumer) Subscribe(ctx context.Context, topic, expression string) erro
 	if !c.isOpen.Load() {
 		return ErrClosed
 	}
-	c.recordEnds(ctx, []*Subscription{s})
+	c.recordEnds(ctx, []*subscription{s})
 	c.mu.Lock()
 	s.Version = time.Now().UnixMilli()
 	if before := c.subs[s.Topic]; before != nil {
@@ -251,7 +253,7 @@ func (c *Consumer) countQueues() int {
 func (c *Consumer) Queues() []Queue {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return sortQueues(slices.Collect(maps.Keys(c.queues)))
+	return route.SortQueues(slices.Collect(maps.Keys(c.queues)))
 }
 
 // reportError logs a background error and queues it for Messages, unless that queue is full.
@@ -310,7 +312,7 @@ func (c *Consumer) close(ctx context.Context) error {
 		err = errors.Join(err, unstored)
 	}
 	if c.tracer != nil {
-		err = errors.Join(err, c.tracer.close(ctx))
+		err = errors.Join(err, c.tracer.to.Shutdown(ctx))
 	}
 	c.net.UnregisterConsumer(ctx, c.group)
 	c.disconnect()

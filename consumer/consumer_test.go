@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 func TestAGroupOfOneGetsEverythingOnceAndGoesOnWhereItWas(t *testing.T) {
@@ -65,7 +66,7 @@ func TestMembersShareTheQueuesWithoutGapOrDouble(t *testing.T) {
 			return all
 		}
 		require.Len(t, shares(members...), 8)
-		require.ElementsMatch(t, shares(members...), slices.Compact(slices.SortedFunc(slices.Values(shares(members...)), consumer.CompareQueues)))
+		require.ElementsMatch(t, shares(members...), slices.Compact(slices.SortedFunc(slices.Values(shares(members...)), route.CompareQueues)))
 		more := w.fill("T", "three", 40)
 		settle(time.Second)
 		require.ElementsMatch(t, more, s.bodies())

@@ -17,7 +17,7 @@ type topicEnds struct {
 const endsTimeout = time.Second
 
 // recordEnds records the current queue ends of newly subscribed topics for FromLast.
-func (c *Consumer) recordEnds(ctx context.Context, subs []*Subscription) {
+func (c *Consumer) recordEnds(ctx context.Context, subs []*subscription) {
 	if c.opts.From != FromLast {
 		return
 	}

@@ -153,7 +153,7 @@ func (c *Consumer) call(b *Batch, begun time.Duration) (ended time.Duration, err
 	for _, h := range c.opts.Hooks {
 		h.Before(c.listen, b)
 	}
-	var traced *trace.Context
+	var traced []trace.Record
 	if c.tracer != nil {
 		traced = c.tracer.before(b)
 	}

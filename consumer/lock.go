@@ -4,13 +4,12 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // These values match the Java client. A broker keeps a lock for 60 s, and a member stops consuming after 30 s without a
@@ -122,7 +121,7 @@ const electionWait = 2 * time.Second
 func (c *Consumer) storeAndUnlock(ctx context.Context, p *queueState) error {
 	until := time.Now().Add(electionWait)
 	mayRetry := func() bool {
-		pause := client.RetryPause(c.net, electionWait)
+		pause := c.net.RetryPause(electionWait)
 		return pause < time.Until(until) && wait.For(ctx, pause)
 	}
 	unstored := c.storeLast(ctx, p)
@@ -162,17 +161,9 @@ func appendLocks(b []byte, group, client string, queues []Queue) []byte {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = appendQueue(b, q)
+		b = route.AppendQueue(b, q)
 	}
 	return append(b, "]}"...)
-}
-
-// appendQueue appends a queue as an object.
-func appendQueue(b []byte, q Queue) []byte {
-	b = fastjson.AppendString(append(b, `{"brokerName":`...), q.BrokerName)
-	b = strconv.AppendInt(append(b, `,"queueId":`...), int64(q.QueueID), 10)
-	b = fastjson.AppendString(append(b, `,"topic":`...), q.Topic)
-	return append(b, '}')
 }
 
 // readLocked decodes the response to a lock request.
@@ -180,7 +171,7 @@ func readLocked(body []byte) (queues []Queue, err error) {
 	r := fastjson.NewReader(string(body))
 	r.Object(func(key string) {
 		if key == "lockOKMQSet" {
-			r.Array(func() { queues = append(queues, readQueue(r)) })
+			r.Array(func() { queues = append(queues, route.ReadQueue(r)) })
 		}
 	})
 	return queues, r.End()

@@ -7,12 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
-	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // A broadcast consumer keeps these files in <directory>/<client id>/<group>, as Java does. The backup is the previous
@@ -25,72 +24,6 @@ const (
 
 // maxLocalOffsets limits the size of an offset file, in bytes.
 const maxLocalOffsets = 64 << 20
-
-// AppendOffsets appends broadcast offsets in Java's JSON format, in which the keys are queue objects.
-func AppendOffsets(b []byte, offsets map[Queue]int64) []byte {
-	queues := make([]Queue, 0, len(offsets))
-	for q := range offsets {
-		queues = append(queues, q)
-	}
-	b = append(b, "{\n\t\"offsetTable\":{"...)
-	for i, q := range sortQueues(queues) {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = append(b, "{\n\t\t\t\"brokerName\":"...)
-		b = fastjson.AppendString(b, q.BrokerName)
-		b = append(b, ",\n\t\t\t\"queueId\":"...)
-		b = strconv.AppendInt(b, int64(q.QueueID), 10)
-		b = append(b, ",\n\t\t\t\"topic\":"...)
-		b = fastjson.AppendString(b, q.Topic)
-		b = append(b, "\n\t\t}:"...)
-		b = strconv.AppendInt(b, offsets[q], 10)
-	}
-	return append(b, "\n\t}\n}"...)
-}
-
-// ParseOffsets parses the format of [AppendOffsets]. It ignores unknown fields.
-func ParseOffsets(b []byte) (map[Queue]int64, error) {
-	offsets := map[Queue]int64{}
-	r := fastjson.NewFileReader(b)
-	r.Object(func(key string) {
-		if key != "offsetTable" {
-			return
-		}
-		r.Object(func(key string) {
-			q, err := parseQueue(key)
-			if err != nil {
-				r.Fail(err)
-				return
-			}
-			if offset := r.Int64(); offset >= 0 {
-				offsets[q] = offset
-			}
-		})
-	})
-	return offsets, r.End()
-}
-
-// parseQueue reads a queue in its JSON form.
-func parseQueue(text string) (Queue, error) {
-	r := fastjson.NewReader(text)
-	q := readQueue(r)
-	return q, r.End()
-}
-
-func readQueue(r *fastjson.Reader) (q Queue) {
-	r.Object(func(key string) {
-		switch key {
-		case "topic":
-			q.Topic = r.Clone()
-		case "brokerName":
-			q.BrokerName = r.Clone()
-		case "queueId":
-			q.QueueID = r.Int32()
-		}
-	})
-	return q
-}
 
 // localOffsets keeps the offsets of a broadcast consumer in a file.
 type localOffsets struct{ dir string }
@@ -139,7 +72,7 @@ func (l *localOffsets) read(name string) (map[Queue]int64, error) {
 	if strings.TrimSpace(string(b)) == "" {
 		return nil, fmt.Errorf("%s: the file is empty", name)
 	}
-	offsets, err := ParseOffsets(b)
+	offsets, err := route.ParseOffsets(b)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -156,7 +89,7 @@ func (l *localOffsets) save(offsets map[Queue]int64) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, safefile.ErrTooLarge) { // too large counts as damaged
 		return err
 	}
-	b := AppendOffsets(nil, offsets)
+	b := route.AppendOffsets(nil, offsets)
 	if slices.Equal(old, b) {
 		return nil
 	}
@@ -164,7 +97,7 @@ func (l *localOffsets) save(offsets map[Queue]int64) error {
 		return fmt.Errorf("%s was not changed: %d bytes for %d queues, at most %d can be read again", name, len(b), len(offsets), maxLocalOffsets)
 	}
 	if len(old) > 0 {
-		if _, err := ParseOffsets(old); err == nil { // a damaged file must not replace a good backup
+		if _, err := route.ParseOffsets(old); err == nil { // a damaged file must not replace a good backup
 			if err := safefile.WriteFile(filepath.Join(l.dir, localOffsetsBackup), old, localOffsetsPerm); err != nil {
 				return err
 			}

@@ -8,11 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 func TestBroadcastOffsetsHaveTheFormOfJava(t *testing.T) {
 	offsets := map[consumer.Queue]int64{at("T", "broker-a", 1): 7, at("T", "broker-a", 0): 12}
-	b := consumer.AppendOffsets(nil, offsets)
+	b := route.AppendOffsets(nil, offsets)
 	want := `{
 	"offsetTable":{{
 			"brokerName":"broker-a",
@@ -26,7 +27,7 @@ func TestBroadcastOffsetsHaveTheFormOfJava(t *testing.T) {
 	}
 }`
 	require.Equal(t, []byte(want), b)
-	read, err := consumer.ParseOffsets(b)
+	read, err := route.ParseOffsets(b)
 	require.NoError(t, err)
 	require.Equal(t, offsets, read)
 }
@@ -35,18 +36,18 @@ func FuzzParseOffsets(f *testing.F) {
 	f.Add([]byte(`{"offsetTable":{{"brokerName":"b","queueId":0,"topic":"T"}:12}}`))
 	f.Add([]byte(`{"offsetTable":{{"brokerName":"b"`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		offsets, err := consumer.ParseOffsets(b)
+		offsets, err := route.ParseOffsets(b)
 		if err != nil {
 			return
 		}
-		again, err := consumer.ParseOffsets(consumer.AppendOffsets(nil, offsets))
+		again, err := route.ParseOffsets(route.AppendOffsets(nil, offsets))
 		require.NoError(t, err)
 		require.True(t, maps.Equal(offsets, again), "%v %v", offsets, again)
 	})
 }
 
 func ExampleParseOffsets() {
-	offsets, err := consumer.ParseOffsets([]byte(`{"offsetTable":{{"brokerName":"b","queueId":0,"topic":"T"}:12}}`))
+	offsets, err := route.ParseOffsets([]byte(`{"offsetTable":{{"brokerName":"b","queueId":0,"topic":"T"}:12}}`))
 	fmt.Println(offsets[consumer.Queue{Topic: "T", BrokerName: "b"}], err)
 	// Output: 12 <nil>
 }

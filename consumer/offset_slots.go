@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -99,7 +100,7 @@ func keepShared(dir string) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, safefile.ErrTooLarge) {
 			return err
 		}
-		if _, damaged := ParseOffsets(b); err == nil && damaged == nil {
+		if _, damaged := route.ParseOffsets(b); err == nil && damaged == nil {
 			return safefile.WriteFile(filepath.Join(dir, sharedFile), b, localOffsetsPerm)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumer"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // neighbour starts a broadcast consumer with the same options as its neighbours on the machine.
@@ -67,7 +68,7 @@ func TestAFileThatSeveralSharedIsWhereEachBegins(t *testing.T) {
 		folder := filepath.Join(dir, probe.ClientID(), "CG")
 		require.NoError(t, probe.Close(context.Background()))
 		require.NoError(t, os.MkdirAll(folder, 0o750))
-		offsets := consumer.AppendOffsets(nil, map[consumer.Queue]int64{{Topic: "T", BrokerName: "fake"}: 2})
+		offsets := route.AppendOffsets(nil, map[consumer.Queue]int64{{Topic: "T", BrokerName: "fake"}: 2})
 		require.NoError(t, os.WriteFile(filepath.Join(folder, "offsets.json"), offsets, 0o600))
 		for range 3 {
 			s := &seen{}

@@ -12,6 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
+	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/trace"
 )
 
@@ -21,70 +23,8 @@ var ErrOptions = errors.New("consumer options")
 // ErrClosed is returned by calls made after Close.
 var ErrClosed = client.ErrClosed
 
-// Client is one client instance: one id, one connection to each broker. Producers and consumers of different groups may share it.
-// Its method ID returns that id, and Close ends the connections.
-type Client = client.Client
-
-// ClientOptions configure a [Client].
-//
-// Its fields:
-//
-//	// NameServers lists the host:port of each name server. Java: namesrvAddr; see [ParseNameServers].
-//	NameServers []string
-//	// AddressServer is the URL of a page that lists the name servers. The client reads it at startup and every two minutes.
-//	// Java: rocketmq.namesrv.domain.
-//	AddressServer string
-//	// InstanceName distinguishes clients on one machine. Default: the process id and the time. A non-empty Unit is appended
-//	// to the client id. Java: instanceName, unitName.
-//	InstanceName, Unit string
-//	// KeepInstanceName keeps the name DEFAULT, so that a broadcast consumer finds its offsets after a restart.
-//	KeepInstanceName bool
-//	// IP is the address used in client and message ids. Default: the first non-loopback address, or 127.0.0.1.
-//	IP netip.Addr
-//	// Namespace is a prefix for topics and groups, as in NS%T. Java: namespace.
-//	Namespace string
-//	// RouteEvery and HeartbeatEvery are the intervals of route refreshes and heartbeats. Default 30 s each. A newly
-//	// discovered broker gets a heartbeat at once. Java: pollNameServerInterval, heartbeatBrokerInterval.
-//	RouteEvery, HeartbeatEvery time.Duration
-//	// CallTimeout limits each internal request, such as a route lookup. Default 3 s. Java: mqClientApiTimeout.
-//	CallTimeout time.Duration
-//	// TLS, if not nil, encrypts every connection. Java: tls.enable.
-//	TLS *tls.Config
-//	// Credentials, if not nil, sign every request. Java: AclClientRPCHook.
-//	Credentials *Credentials
-//	// Hooks are called in order for every request and response. Java: RPCHook.
-//	Hooks []producer.RPCHook
-//	// Dial makes a connection. Default: TCP.
-//	Dial func(ctx context.Context, addr string) (net.Conn, error)
-//	// ConnectTimeout limits connecting. Default 3 s.
-//	ConnectTimeout time.Duration
-//	// Idle is the time without traffic after which a connection is closed. Default 120 s.
-//	Idle time.Duration
-//	// MaxAsync and MaxOneway limit such requests in flight. Default 65 535 each. Java: com.rocketmq.remoting.clientAsyncSemaphoreValue,
-//	// com.rocketmq.remoting.clientOnewaySemaphoreValue.
-//	MaxAsync, MaxOneway int
-//	// SocketBuffer is the size of each socket's buffers, bytes. Default: the system's. Java: com.rocketmq.remoting.socket.sndbuf.size.
-//	SocketBuffer int
-//	// MaxBody limits the decompressed size of a received body, in bytes. Default 64 MiB.
-//	MaxBody int
-//	// Logger receives route changes and errors, never a line per message. Default: discard.
-//	Logger *slog.Logger
-type ClientOptions = client.Options
-
-// NewClient returns a client instance to share. Its owner closes it, after the producers and consumers that use it.
-func NewClient(o *ClientOptions) (*Client, error) { return client.New(o) }
-
-// Credentials sign requests for a broker that checks them.
-//
-// Its fields:
-//
-//	AccessKey, SecretKey string
-//	// SecurityToken is sent and signed if it is not empty.
-//	SecurityToken string
-type Credentials = client.Credentials
-
-// ParseNameServers reads "host:port;host:port", the form of Java's namesrvAddr.
-func ParseNameServers(list string) []string { return client.ParseNameServers(list) }
+// ClientOptions say how a client connects.
+type ClientOptions = network.ClientOptions
 
 // From selects where a group starts in a queue for which it has no stored offset. The zero value means [FromFirst].
 type From int
@@ -145,7 +85,7 @@ type Options struct {
 	// ClientOptions configure the consumer's own client instance.
 	ClientOptions ClientOptions
 	// Client is a shared instance. If it is set, ClientOptions and NameServers are ignored.
-	Client *Client
+	Client *producer.Client
 	// Group is the consumer group. All members must have the same subscriptions. Java: consumerGroup.
 	Group string
 	// Topics maps each topic to its subscription expression: "*", "tag1 || tag2" or a result of [SQL92].
@@ -204,7 +144,7 @@ type Options struct {
 	// Hooks are called in order before and after each listener call.
 	Hooks []Hook
 	// Trace receives a record before and after each listener call. The consumer starts and stops it. Use
-	// producer.NewAsyncDispatcher to send the records to the trace topic.
+	// [producer.NewDispatcher] to send the records to the trace topic.
 	Trace trace.Dispatcher
 	// Logger receives queue changes and errors, never a line per message. Default: only errors, to [slog.Default].
 	Logger *slog.Logger

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -34,7 +33,7 @@ func (c *Consumer) consumeInOrder(p *queueState) {
 // consumeFirst consumes the batch at the head of a queue and returns the pause before the next.
 func (c *Consumer) consumeFirst(p *queueState, number int64, list []*message.Received) time.Duration {
 	if c.locksQueues() && !p.isLocked() && !c.relock(p) {
-		return client.RetryPause(c.net, lockRetry)
+		return c.net.RetryPause(lockRetry)
 	}
 	begun := c.now()
 	if p.dropped() || !p.markStarted(run{number, list}, begun) {

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Bits of a pull's system flag.
@@ -65,7 +66,7 @@ func (c *Consumer) pullLoop(p *queueState) {
 		}
 		if c.locksQueues() && !p.isLocked() {
 			if !c.relock(p) {
-				wait.For(p.ctx, client.RetryPause(c.net, lockRetry))
+				wait.For(p.ctx, c.net.RetryPause(lockRetry))
 			}
 			continue
 		}
@@ -107,18 +108,18 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 			return 0
 		}
 		c.counters.pullErrors.Add(1)
-		client.Suspect(c.net, addr)
+		c.net.Suspect(addr)
 		c.reportPull(p, err)
 		if errors.Is(err, remoting.ErrConnect) && c.net.Moved(p.ctx, p.queue.Topic, p.queue.BrokerName, addr) {
 			return 0
 		}
-		return client.RetryPause(c.net, pullFailed)
+		return c.net.RetryPause(pullFailed)
 	}
 	if now := p.sub.Load(); sub.Expression != now.Expression || sub.SQL != now.SQL {
 		return 0 // the broker has used the old filter
 	}
 	answer, err := c.readPull(p, resp)
-	client.Recycle(c.net, resp)
+	c.net.Recycle(resp)
 	if err != nil {
 		c.counters.pullErrors.Add(1)
 		c.reportError("invalid pull response", err, "queue", p.queue.String(), "broker", addr)
@@ -140,7 +141,7 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 }
 
 // checkFilter asks a broker once whether it supports an SQL92 filter. RocketMQ 3 would read the filter as a tag, and skip every message.
-func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *Subscription, addr string) error {
+func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *subscription, addr string) error {
 	askedBefore := p.checked == sub.Expression && p.checkedBy == addr
 	if !sub.SQL || askedBefore {
 		return nil
@@ -168,7 +169,7 @@ func (c *Consumer) pullCount(p *queueState) int {
 	return p.size.next(p.free(c.limits))
 }
 
-func (c *Consumer) pullRequest(p *queueState, sub *Subscription, offset int64, slave bool) *remoting.Command {
+func (c *Consumer) pullRequest(p *queueState, sub *subscription, offset int64, slave bool) *remoting.Command {
 	flags, commit, version := int64(pullMayWait), int64(0), int64(0)
 	if c.active {
 		flags |= pullSubscribe
@@ -328,21 +329,21 @@ func (c *Consumer) correctOffset(p *queueState, epoch, offset, next int64) {
 // handleRefusal handles an error response and returns the pause before the next pull.
 func (c *Consumer) handleRefusal(p *queueState, addr string, a *pulled) time.Duration {
 	c.counters.pullErrors.Add(1)
-	err := &client.BrokerError{Code: a.code, Remark: a.remark, Addr: addr, Request: remoting.PullMessage}
+	err := &network.BrokerError{Code: a.code, Remark: a.remark, Addr: addr, Request: remoting.PullMessage}
 	switch a.code {
 	case remoting.FlowControl:
 		return pullThrottled
 	case remoting.SubscriptionNotExist, remoting.SubscriptionNotLatest, remoting.FilterDataNotExist, remoting.FilterDataNotLatest:
 		// The broker restarted, or another member announced an older subscription.
 		c.opts.Logger.Info("broker does not know the subscription", "queue", p.queue.String(), "err", err)
-		if err := client.Announce(p.ctx, c.net, addr); err != nil { // only there, because another broker may hang
+		if err := c.net.Announce(p.ctx, addr); err != nil { // only there, because another broker may hang
 			c.reportError("heartbeat refused", err)
 			return pullUnannounced
 		}
-		return client.RetryPause(c.net, pullUnannounced)
+		return c.net.RetryPause(pullUnannounced)
 	}
 	c.reportPull(p, err)
-	return client.RetryPause(c.net, pullFailed)
+	return c.net.RetryPause(pullFailed)
 }
 
 // reportPull reports a failed pull. The quick retries during an election share one report.

@@ -12,7 +12,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/producer"
 )
 
 // ErrNotAssigned means that a queue is not assigned to the [Puller].
@@ -24,7 +26,7 @@ type PullOptions struct {
 	NameServers []string
 	// ClientOptions configure the puller's own client instance. Set Client to share an instance instead.
 	ClientOptions ClientOptions
-	Client        *Client
+	Client        *producer.Client
 	// Group is the consumer group that owns the stored offsets.
 	Group string
 	// From selects the start of a queue without a stored offset, by default the oldest message. FromLast means the end at the
@@ -101,7 +103,7 @@ func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sortQueues(slices.Clone(r.Read)), nil
+	return route.SortQueues(slices.Clone(r.Read)), nil
 }
 
 // Assign sets the queues to read and their expression. Queues that were already assigned keep their position. New
@@ -123,7 +125,7 @@ func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue)
 			p.unassign(ctx, q)
 		}
 	}
-	subs := map[string]*Subscription{}
+	subs := map[string]*subscription{}
 	for _, q := range queues {
 		if subs[q.Topic] != nil {
 			continue
@@ -165,7 +167,7 @@ func (p *Puller) unassign(ctx context.Context, q *queueState) {
 }
 
 // add starts reading a queue unless it is already assigned.
-func (p *Puller) add(ctx context.Context, q Queue, s *Subscription) error {
+func (p *Puller) add(ctx context.Context, q Queue, s *subscription) error {
 	c := p.c
 	c.mu.Lock()
 	_, here := c.queues[q]

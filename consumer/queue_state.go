@@ -23,7 +23,7 @@ type entry struct {
 // goroutines. Java: ProcessQueue.
 type queueState struct {
 	queue Queue
-	sub   atomic.Pointer[Subscription]
+	sub   atomic.Pointer[subscription]
 
 	ctx    context.Context // ends when the queue is released or the consumer stops
 	cancel context.CancelFunc
@@ -73,7 +73,7 @@ type queueState struct {
 	half    int
 }
 
-func newQueueState(ctx context.Context, q Queue, s *Subscription, offset int64, stored bool) *queueState {
+func newQueueState(ctx context.Context, q Queue, s *subscription, offset int64, stored bool) *queueState {
 	p := &queueState{queue: q, isNew: !stored, next: offset, last: offset - 1, pulled: make(chan struct{}, 1)}
 	p.sub.Store(s)
 	p.ctx, p.cancel = context.WithCancel(ctx)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // member implements client.Consumer without adding exported methods to Consumer.
@@ -24,7 +25,7 @@ func (m member) Heartbeat() client.ConsumerData {
 }
 
 // wire converts the subscription for a heartbeat.
-func (s *Subscription) wire() client.Subscription {
+func (s *subscription) wire() client.Subscription {
 	return client.Subscription{Topic: s.Topic, Expression: s.Expression, Tags: s.Tags, Codes: s.Codes, Version: s.Version, Type: s.expressionType()}
 }
 
@@ -37,13 +38,13 @@ func (m member) Serve(ctx context.Context, _ *remoting.Conn, req *remoting.Comma
 }
 
 // subscriptions returns the current subscriptions, sorted by topic. They are immutable.
-func (c *Consumer) subscriptions() (list []*Subscription) {
+func (c *Consumer) subscriptions() (list []*subscription) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.subs {
 		list = append(list, s)
 	}
-	slices.SortFunc(list, func(a, b *Subscription) int { return compareText(a.Topic, b.Topic) })
+	slices.SortFunc(list, func(a, b *subscription) int { return route.CompareText(a.Topic, b.Topic) })
 	return list
 }
 
@@ -51,7 +52,7 @@ func (c *Consumer) subscriptions() (list []*Subscription) {
 // that it has not seen.
 func (c *Consumer) sendHeartbeat(ctx context.Context) {
 	now := c.subscriptions()
-	if err := client.Announce(ctx, c.net); err != nil {
+	if err := c.net.Announce(ctx); err != nil {
 		c.reportError("heartbeat refused", err)
 	}
 	c.mu.Lock()
@@ -81,7 +82,7 @@ func (c *Consumer) rebalanceLoop() {
 	for c.ctx.Err() == nil {
 		next := c.opts.RebalanceEvery
 		if !c.rebalance(c.ctx) {
-			next = min(next, max(client.RetryPause(c.net, rebalanceRetry), rebalanceRetry/4))
+			next = min(next, max(c.net.RetryPause(rebalanceRetry), rebalanceRetry/4))
 		}
 		timer.Reset(next)
 		select {
@@ -113,7 +114,7 @@ func (c *Consumer) rebalance(ctx context.Context) bool {
 		complete = complete && ok
 	}
 	for _, p := range c.held() { // unsubscribed topics
-		if !slices.ContainsFunc(subs, func(s *Subscription) bool { return s.Topic == p.queue.Topic }) {
+		if !slices.ContainsFunc(subs, func(s *subscription) bool { return s.Topic == p.queue.Topic }) {
 			c.releaseQueue(ctx, p)
 		}
 	}
@@ -126,7 +127,7 @@ func (c *Consumer) rebalance(ctx context.Context) bool {
 
 // resolveRoutes looks up missing routes and announces this member to their brokers. It reports whether all routes are
 // known.
-func (c *Consumer) resolveRoutes(ctx context.Context, subs []*Subscription) bool {
+func (c *Consumer) resolveRoutes(ctx context.Context, subs []*subscription) bool {
 	complete, fresh := true, false
 	for _, s := range subs {
 		if c.net.Cached(s.Topic) != nil {
@@ -154,7 +155,7 @@ func (c *Consumer) share(ctx context.Context, topic string) ([]Queue, bool) {
 	if r == nil {
 		return nil, false
 	}
-	queues := sortQueues(slices.Clone(r.Read))
+	queues := route.SortQueues(slices.Clone(r.Read))
 	if c.opts.Broadcast {
 		return queues, true
 	}
@@ -177,7 +178,7 @@ func (c *Consumer) members(ctx context.Context, topic string) ([]string, error) 
 }
 
 // applyShare releases a topic's queues that are not in share and acquires the new ones.
-func (c *Consumer) applyShare(ctx context.Context, s *Subscription, share []Queue) (changed, complete bool) {
+func (c *Consumer) applyShare(ctx context.Context, s *subscription, share []Queue) (changed, complete bool) {
 	for _, p := range c.held() {
 		if p.queue.Topic == s.Topic && !slices.Contains(share, p.queue) {
 			c.releaseQueue(ctx, p)
@@ -199,7 +200,7 @@ func (c *Consumer) applyShare(ctx context.Context, s *Subscription, share []Queu
 
 // acquireQueue starts consuming a queue. taken is true if the queue is new, and ok is true if it is now held. An orderly
 // consumer acquires only locked queues.
-func (c *Consumer) acquireQueue(ctx context.Context, q Queue, s *Subscription, locked map[Queue]time.Time) (taken, ok bool) {
+func (c *Consumer) acquireQueue(ctx context.Context, q Queue, s *subscription, locked map[Queue]time.Time) (taken, ok bool) {
 	c.mu.Lock()
 	_, here := c.queues[q]
 	_, leaving := c.leaving[q]
@@ -305,7 +306,7 @@ func (c *Consumer) storeLast(ctx context.Context, p *queueState) error {
 }
 
 // bumpVersions renews the subscription versions, as the Java client does when its queues change.
-func (c *Consumer) bumpVersions(subs []*Subscription) {
+func (c *Consumer) bumpVersions(subs []*subscription) {
 	now := time.Now().UnixMilli()
 	c.mu.Lock()
 	defer c.mu.Unlock()

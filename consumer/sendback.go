@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // sendBackTimeout limits one request, as in the Java client.
@@ -75,7 +76,7 @@ func (c *Consumer) requestSendBack(ctx context.Context, m *message.Received, lev
 // sendBackDamaged moves a message with a wrong body CRC to the dead letter queue. It never sends the damaged body itself.
 func (c *Consumer) sendBackDamaged(ctx context.Context, m *message.Received) error {
 	err := c.requestSendBack(ctx, m, -1)
-	if _, refused := errors.AsType[*client.BrokerError](err); refused {
+	if _, refused := errors.AsType[*network.BrokerError](err); refused {
 		err = fmt.Errorf("%w: %w", errRejected, err)
 	}
 	return c.countSendBack(m, -1, err)
@@ -116,7 +117,7 @@ func (c *Consumer) resend(ctx context.Context, m *message.Received, times, level
 		if err != nil {
 			continue
 		}
-		err = &client.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
+		err = &network.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
 		switch resp.Code {
 		case remoting.Success, remoting.SlaveNotAvailable, remoting.FlushSlaveTimeout: // a send-back promises no slave either
 			return nil

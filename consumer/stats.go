@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // counters holds the lock-free counters behind Stats.
@@ -83,7 +85,7 @@ func progressOf(list []*queueState) []Progress {
 	for i, p := range list {
 		progress[i] = p.progress()
 	}
-	slices.SortFunc(progress, func(a, b Progress) int { return CompareQueues(a.Queue, b.Queue) })
+	slices.SortFunc(progress, func(a, b Progress) int { return route.CompareQueues(a.Queue, b.Queue) })
 	return progress
 }
 
@@ -100,7 +102,7 @@ func (c *Consumer) TopicProgress(ctx context.Context, topic string) ([]Progress,
 		held[p.queue] = p
 	}
 	list := make([]Progress, 0, len(r.Read))
-	for _, q := range sortQueues(slices.Clone(r.Read)) {
+	for _, q := range route.SortQueues(slices.Clone(r.Read)) {
 		p, err := c.fetchProgress(ctx, q, held[q])
 		if err != nil {
 			return nil, fmt.Errorf("queue %v: %w", q, err)

@@ -25,8 +25,8 @@ const sqlMark = "\x01SQL92 "
 // enablePropertyFilter=true. See docs/operate/filters.md for the language.
 func SQL92(condition string) string { return sqlMark + condition }
 
-// Subscription selects messages of one topic by tag or by SQL92.
-type Subscription struct {
+// subscription selects messages of one topic by tag or by SQL92.
+type subscription struct {
 	Topic string
 	// Expression is the original text, except that "" becomes "*".
 	Expression string
@@ -40,14 +40,10 @@ type Subscription struct {
 	Version int64
 }
 
-// ParseSubscription parses "tag1 || tag2" or a result of [SQL92]. "*" and "" match all messages.
+// parseSubscription parses "tag1 || tag2" or a result of [SQL92]. "*" and "" match all messages.
 // An error matches [ErrExpression].
-func ParseSubscription(topic, expression string) (*Subscription, error) {
-	return parseSubscription(topic, expression, slog.New(slog.DiscardHandler))
-}
-
-func parseSubscription(topic, expression string, log *slog.Logger) (*Subscription, error) {
-	s := &Subscription{Topic: topic}
+func parseSubscription(topic, expression string, log *slog.Logger) (*subscription, error) {
+	s := &subscription{Topic: topic}
 	if s.Expression, s.SQL = strings.CutPrefix(expression, sqlMark); s.SQL {
 		parsed, err := filter.ParseSelector(s.Expression)
 		if err != nil {
@@ -75,12 +71,12 @@ func parseSubscription(topic, expression string, log *slog.Logger) (*Subscriptio
 }
 
 // Takes reports whether the subscription matches a tag. The client checks again because brokers compare only hashes.
-func (s *Subscription) Takes(tag string) bool {
+func (s *subscription) Takes(tag string) bool {
 	return len(s.Tags) == 0 || tag != "" && slices.Contains(s.Tags, tag)
 }
 
 // expressionType returns the protocol's name for the language of the expression.
-func (s *Subscription) expressionType() string {
+func (s *subscription) expressionType() string {
 	if s.SQL {
 		return "SQL92"
 	}

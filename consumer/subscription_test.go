@@ -1,7 +1,6 @@
 package consumer_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -62,14 +61,4 @@ func FuzzParseSubscription(f *testing.F) {
 			require.True(t, s.Takes(tag))
 		}
 	})
-}
-
-func ExampleParseSubscription() {
-	s, err := consumer.ParseSubscription("Orders", "paid || sent")
-	fmt.Println(s.Tags, s.Takes("paid"), s.Takes("new"), err)
-	_, err = consumer.ParseSubscription("Orders", "||")
-	fmt.Println(err)
-	// Output:
-	// [paid sent] true false <nil>
-	// subscription expression of topic Orders: no tag in "||"
 }

@@ -1,10 +1,11 @@
 package consumer
 
 import (
-	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -15,52 +16,46 @@ type tracer struct {
 	to trace.Dispatcher
 }
 
-// Brokers set these properties to enable tracing and to name their region.
-const (
-	propertyTraceOn = "TRACE_ON"
-	propertyRegion  = "MSG_REGION"
-)
+// propertyTraceOn is "false" in the messages of a broker that wants no trace.
+const propertyTraceOn = "TRACE_ON"
 
-// before traces the start of a listener call. It returns nil if no message in the batch is traced.
-func (t *tracer) before(b *Batch) *trace.Context {
-	traced := &trace.Context{Kind: trace.SubBefore, Group: t.c.opts.Group}
+// before traces the start of a listener call, and returns a record for each traced message of the batch.
+func (t *tracer) before(b *Batch) (records []trace.Record) {
+	call := trace.Record{Kind: trace.SubBefore, Time: time.Now().UnixMilli(), Success: true, Group: t.c.opts.Group, RequestID: t.c.net.UniqueID()}
 	for _, m := range b.Messages {
-		if on, _ := m.Properties.Get(propertyTraceOn); on == "false" {
+		if m.Property(propertyTraceOn) == "false" {
 			continue
 		}
-		keys, _ := m.Properties.Get(message.PropertyKeys)
-		traced.Region, _ = m.Properties.Get(propertyRegion)
-		traced.Beans = append(traced.Beans, trace.Bean{
-			Topic: m.Topic, MessageID: m.ID(), OffsetID: m.OffsetID(), Tags: m.Tag(), Keys: keys, StoreHost: m.StoreHost.String(),
-			StoreTime: m.StoreTimestamp, BodyLength: int(m.StoreSize), RetryTimes: int(m.ReconsumeTimes),
-		})
+		r := call
+		r.Region, r.Topic, r.MessageID, r.OffsetID = m.Property(message.PropertyRegion), m.Topic, m.ID(), m.OffsetID()
+		r.Tags, r.Keys, r.StoreHost = m.Tag(), m.Property(message.PropertyKeys), m.StoreHost.String()
+		r.BodyLength, r.RetryTimes = int(m.StoreSize), int(m.ReconsumeTimes)
+		records = append(records, r)
 	}
-	if len(traced.Beans) == 0 {
-		return nil
+	if records != nil {
+		t.to.Append(records...)
 	}
-	traced.RequestID, traced.Time, traced.Success = t.c.net.UniqueID(), time.Now().UnixMilli(), true
-	t.to.Append(traced)
-	return traced
+	return records
 }
 
 // after traces the outcome of a listener call.
-func (t *tracer) after(before *trace.Context, err error, took time.Duration) {
+func (t *tracer) after(before []trace.Record, err error, took time.Duration) {
 	if before == nil {
 		return
 	}
-	traced := *before
-	traced.Kind, traced.Success = trace.SubAfter, err == nil
-	traced.Cost = took.Milliseconds() / int64(len(traced.Beans))
+	code := 0
 	switch {
 	case errors.Is(err, ErrPanic):
-		traced.Code = trace.CodeException
+		code = traces.CodeException
 	case took >= t.c.opts.ConsumeTimeout:
-		traced.Code = trace.CodeTimeout
+		code = traces.CodeTimeout
 	case err != nil:
-		traced.Code = trace.CodeFailed
+		code = traces.CodeFailed
 	}
-	t.to.Append(&traced)
+	records := slices.Clone(before)
+	for i := range records {
+		r := &records[i]
+		r.Kind, r.Success, r.Code, r.Cost = trace.SubAfter, err == nil, code, took.Milliseconds()/int64(len(records))
+	}
+	t.to.Append(records...)
 }
-
-// close flushes and stops the dispatcher.
-func (t *tracer) close(ctx context.Context) error { return t.to.Shutdown(ctx) }

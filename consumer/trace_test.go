@@ -17,20 +17,18 @@ import (
 // collector is a dispatcher that keeps what it gets.
 type collector struct {
 	mu              sync.Mutex
-	contexts        []*trace.Context
+	records         []trace.Record
 	started, closed bool
 }
 
 func (n *collector) Start(context.Context) error { n.started = true; return nil }
 
-func (n *collector) Append(c *trace.Context) bool {
+func (n *collector) Append(records ...trace.Record) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.contexts = append(n.contexts, c)
+	n.records = append(n.records, records...)
 	return true
 }
-
-func (n *collector) Flush(context.Context) {}
 
 func (n *collector) Shutdown(context.Context) error { n.closed = true; return nil }
 
@@ -59,12 +57,12 @@ func TestEachCallOfAListenerIsTraced(t *testing.T) {
 		require.NoError(t, c.Close(context.Background()))
 		require.True(t, n.closed)
 		var text []byte
-		for _, traced := range n.contexts {
+		for _, traced := range n.records {
 			text = traced.AppendTo(text)
 		}
 		rows := strings.Split(strings.ReplaceAll(string(text), "\x01", "·"), "\x02")
 		require.Len(t, rows, 5)
-		first, last := n.contexts[0], n.contexts[2]
+		first, last := n.records[0], n.records[2]
 		require.NotEqual(t, first.RequestID, last.RequestID)
 		require.Equal(t, []string{
 			"SubBefore·946684800000·R·CG·" + first.RequestID + "·ID1·0·k1 k2",

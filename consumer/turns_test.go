@@ -2,7 +2,6 @@ package consumer_test
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumer"
-	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -95,49 +93,22 @@ func TestQueuesShareTheirMemoryBehindASlowListener(t *testing.T) {
 	})
 }
 
-// keptResponses is an RPC hook that keeps the responses with messages, and copies of their bodies.
-type keptResponses struct {
-	responses chan *remoting.Command
-	copies    chan string
-}
-
-func (keptResponses) BeforeRequest(string, *remoting.Command) {}
-
-func (k keptResponses) AfterResponse(_ string, req, resp *remoting.Command) {
-	if req.Code == remoting.PullMessage && len(resp.Body) > 0 {
-		k.responses <- resp
-		k.copies <- string(resp.Body)
-	}
-}
-
-func TestLaterPullsChangeNothingThatAListenerOrAHookHasKept(t *testing.T) {
-	for _, hooked := range []bool{false, true} {
-		t.Run(fmt.Sprint("hooked=", hooked), func(t *testing.T) {
-			inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
-				want := w.fillQueue(0, strings.Repeat("x", 3000), 128) // a response exceeds the connection's buffer
-				kept := make(chan *consumer.Batch, len(want))
-				hook := keptResponses{make(chan *remoting.Command, len(want)), make(chan string, len(want))}
-				o := w.options("one", nil, "T")
-				o.Workers, o.PullBatch = 1, 32
-				o.Listener = func(_ context.Context, b *consumer.Batch) error {
-					_ = append(b.Messages[0].Body, "overrun"...)
-					kept <- b
-					return nil
-				}
-				if hooked {
-					o.ClientOptions.Hooks = append(o.ClientOptions.Hooks, hook)
-				}
-				w.consume(o)
-				settle(time.Second)
-				require.Len(t, kept, len(want))
-				for _, body := range want {
-					require.Equal(t, body, string((<-kept).Messages[0].Body))
-				}
-				require.Equal(t, hooked, len(hook.responses) > 1)
-				for range len(hook.responses) {
-					require.Equal(t, <-hook.copies, string((<-hook.responses).Body))
-				}
-			})
-		})
-	}
+func TestLaterPullsChangeNothingThatAListenerHasKept(t *testing.T) {
+	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
+		want := w.fillQueue(0, strings.Repeat("x", 3000), 128) // a response exceeds the connection's buffer
+		kept := make(chan *consumer.Batch, len(want))
+		o := w.options("one", nil, "T")
+		o.Workers, o.PullBatch = 1, 32
+		o.Listener = func(_ context.Context, b *consumer.Batch) error {
+			_ = append(b.Messages[0].Body, "overrun"...)
+			kept <- b
+			return nil
+		}
+		w.consume(o)
+		settle(time.Second)
+		require.Len(t, kept, len(want))
+		for _, body := range want {
+			require.Equal(t, body, string((<-kept).Messages[0].Body))
+		}
+	})
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // The real Go client sends signed and unsigned requests.
@@ -68,10 +69,10 @@ func TestJavaClientsEncrypt(t *testing.T) {
 	t.Setenv("JAVA_TOOL_OPTIONS", "-Dtls.enable=true")
 	l := wireLines()[1]
 	cert, key := certificate(t)
-	ns := startOurs(t, namesrv.Options{TLS: namesrv.TLS{Mode: "permissive", CertFile: cert, KeyFile: key}}) // the broker connects to it without TLS
+	ns := startOurs(t, namesrv.Options{TLS: network.TLS{Mode: "permissive", CertFile: cert, KeyFile: key}}) // the broker connects to it without TLS
 	b := startOurBroker(t, broker.Options{
 		Name: "broker-ours", Port: 10911, NameServers: []string{ns.addr}, Dir: t.TempDir(),
-		TLS: broker.TLS{Mode: "enforcing", CertFile: cert, KeyFile: key},
+		TLS: network.TLS{Mode: "enforcing", CertFile: cert, KeyFile: key},
 	})
 	eventually(t, patience, &javaProcess{log: &tail{}}, "registration", func() bool { return len(ns.brokers(t, "TBW102")) == 1 })
 	client := l.startJava(t, t.TempDir(), true, "rocketstore.interop.BrokerDriver")

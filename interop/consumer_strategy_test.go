@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // TestStrategiesAreThoseOfJava compares the shares of our strategies with those of the real classes of 4.9.7 and 5.3.3, on random lists.
@@ -60,7 +61,7 @@ func randomGroup(random *rand.Rand) (queues []consumer.Queue, clients []string) 
 	for i := range 1 + random.IntN(6) {
 		clients = append(clients, fmt.Sprintf("r%d@10.0.0.%d#%d", random.IntN(4), random.IntN(200), i))
 	}
-	slices.SortFunc(queues, consumer.CompareQueues)
+	slices.SortFunc(queues, route.CompareQueues)
 	slices.Sort(clients)
 	return queues, clients
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
@@ -290,7 +291,7 @@ func TestBroadcastOffsetsGoBetweenJavaAndOurs(t *testing.T) {
 			client.do(t, "stop", "cast")
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
-			offsets, err := consumer.ParseOffsets(text)
+			offsets, err := route.ParseOffsets(text)
 			require.NoError(t, err)
 			require.Len(t, offsets, 4)
 			sum := int64(0) // the spread may be uneven, because the producer restarts its rotation when the route arrives
@@ -298,7 +299,7 @@ func TestBroadcastOffsetsGoBetweenJavaAndOurs(t *testing.T) {
 				sum += offset
 			}
 			require.EqualValues(t, 20+8, sum)
-			if again := consumer.AppendOffsets(nil, offsets); !slices.Equal(again, text) {
+			if again := route.AppendOffsets(nil, offsets); !slices.Equal(again, text) {
 				t.Logf("Java writes\n%s\nours would be\n%s", text, again)
 			}
 			client.do(t, "send", "sync", topic, "third-", "4", "0")

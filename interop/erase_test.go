@@ -120,9 +120,8 @@ func sumsAfterErase(t *testing.T, dir string) (map[queueName]map[int64]string, m
 func addCompressedTrace(t *testing.T, dir string) {
 	var body bytes.Buffer
 	w, _ := zlib.NewWriterLevel(&body, zlib.NoCompression) // so that a filler must follow the new stream
-	_, err := w.Write((&trace.Context{Kind: trace.Pub, Beans: []trace.Bean{
-		{Topic: "T", MessageID: "A", Keys: "customer-0"}, {Topic: "T", MessageID: "B", Keys: "customer-1"},
-	}}).AppendTo(nil))
+	first := (&trace.Record{Kind: trace.Pub, Topic: "T", MessageID: "A", Keys: "customer-0"}).AppendTo(nil)
+	_, err := w.Write((&trace.Record{Kind: trace.Pub, Topic: "T", MessageID: "B", Keys: "customer-1"}).AppendTo(first))
 	require.NoError(t, errors.Join(err, w.Close()))
 	s, err := rocketstore.Open(dir, nil)
 	require.NoError(t, err)

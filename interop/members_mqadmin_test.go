@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -69,7 +70,7 @@ func TestMqadminChangesABrokerGroupWhicheverMemberLeads(t *testing.T) {
 }
 
 func startProtectedMembers(t *testing.T, nameServer string, peers []string) (members []*broker.Member, control *replicated.Client) {
-	protection := broker.Protection{SecretFile: filepath.Join(t.TempDir(), "secret")}
+	protection := network.Protection{SecretFile: filepath.Join(t.TempDir(), "secret")}
 	require.NoError(t, os.WriteFile(protection.SecretFile, []byte(rand.Text()+rand.Text()), 0o600))
 	for _, self := range peers {
 		o := &broker.Options{

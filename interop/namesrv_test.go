@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // patience limits waits that include starting a JVM on a loaded machine.
@@ -66,10 +67,10 @@ func TestABrokerThatDiesDisappears(t *testing.T) {
 	}
 	l := wireLines()[1]
 	t.Setenv("JAVA_TOOL_OPTIONS", "-Dtls.enable=true -Drocketmq.serialize.type=ROCKETMQ")
-	tls := namesrv.TLS{Mode: "permissive"}
+	tls := network.TLS{Mode: "permissive"}
 	tls.CertFile, tls.KeyFile = certificate(t)
 	o := startOurs(t, namesrv.Options{BrokerTimeout: 15 * time.Second, ScanEvery: time.Second, TLS: tls})
-	encrypted := startOurs(t, namesrv.Options{TLS: namesrv.TLS{Mode: "enforcing", CertFile: tls.CertFile, KeyFile: tls.KeyFile}})
+	encrypted := startOurs(t, namesrv.Options{TLS: network.TLS{Mode: "enforcing", CertFile: tls.CertFile, KeyFile: tls.KeyFile}})
 	broker := l.startBroker(t, o.addr+";"+encrypted.addr, map[string]string{"compressedRegister": "true"})
 	there := func() bool { return len(o.brokers(t, "TBW102")) == 1 }
 	eventually(t, patience, broker, "registration", there)

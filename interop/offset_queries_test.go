@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestOffsetQueriesMatchTheRealBrokers(t *testing.T) {
@@ -47,7 +48,7 @@ func TestOffsetQueriesMatchTheRealBrokers(t *testing.T) {
 // requireClientFindsNextMessage checks that our client never starts before a time, whichever message the broker finds.
 func requireClientFindsNextMessage(t *testing.T, nameServer string, times []int64) {
 	t.Helper()
-	c, err := client.New(&client.Options{NameServers: []string{nameServer}})
+	c, err := client.New(&network.ClientOptions{NameServers: []string{nameServer}})
 	require.NoError(t, err)
 	defer c.Close()
 	r, err := c.Route(t.Context(), "Orders", nil)

@@ -4,6 +4,9 @@ package interop_test
 
 import (
 	"context"
+	"encoding/binary"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,23 +19,69 @@ import (
 	"github.com/rocketstore/rocketstore/consumer"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 )
 
 // batchCounter counts the batches that a broker has stored and refused.
 type batchCounter struct{ stored, refused atomic.Int64 }
 
-func (*batchCounter) BeforeRequest(string, *remoting.Command) {}
-
-func (c *batchCounter) AfterResponse(_ string, req, resp *remoting.Command) {
-	switch {
-	case req.Code != remoting.SendBatchMessage:
-	case resp.Code == remoting.Success:
-		c.stored.Add(1)
-	default:
-		c.refused.Add(1)
+// dial connects through a tap that pairs each batch with its answer.
+func (c *batchCounter) dial(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
 	}
+	var waiting sync.Map // the opaques of batches
+	out := &frameTap{see: func(req *remoting.Command) {
+		if !req.IsResponse() && req.Code == remoting.SendBatchMessage {
+			waiting.Store(req.Opaque, true)
+		}
+	}}
+	in := &frameTap{see: func(resp *remoting.Command) {
+		_, isBatch := waiting.Load(resp.Opaque)
+		switch {
+		case !isBatch || !resp.IsResponse():
+		case resp.Code == remoting.Success:
+			c.stored.Add(1)
+		default:
+			c.refused.Add(1)
+		}
+	}}
+	return tappedConn{conn, io.TeeReader(conn, in), io.MultiWriter(out, conn)}, nil
 }
+
+// frameTap decodes the frames that are written to it.
+type frameTap struct {
+	see  func(*remoting.Command)
+	rest []byte
+}
+
+func (f *frameTap) Write(b []byte) (int, error) {
+	f.rest = append(f.rest, b...)
+	for len(f.rest) >= 4 {
+		end := 4 + int(binary.BigEndian.Uint32(f.rest))
+		if len(f.rest) < end {
+			break
+		}
+		c, err := remoting.DecodeFrame(f.rest[4:end])
+		if err != nil {
+			return 0, err
+		}
+		f.see(c)
+		f.rest = f.rest[end:]
+	}
+	return len(b), nil
+}
+
+type tappedConn struct {
+	net.Conn
+	r io.Reader
+	w io.Writer
+}
+
+func (c tappedConn) Read(b []byte) (int, error)  { return c.r.Read(b) }
+func (c tappedConn) Write(b []byte) (int, error) { return c.w.Write(b) }
 
 // requireGathering sends bursts of messages to a broker whose maxMessageSize is 64 KiB. Each result must describe the message that
 // the broker has at that place, and a real consumer must get them all.
@@ -42,7 +91,7 @@ func requireGathering(t *testing.T, f producerFlow, ns *ours, b, java *javaProce
 	var batches batchCounter
 	p := ourProducer(t, producer.Options{
 		Group: "PG_GATHER", NameServers: []string{ns.addr}, Dialect: f.dialect, DefaultTopicQueues: 1, MaxPending: small,
-		ClientOptions: producer.ClientOptions{Hooks: []producer.RPCHook{&batches}},
+		ClientOptions: producer.ClientOptions{Dial: batches.dial},
 	})
 	first, err := p.Send(t.Context(), sentByUs(t, topic, "first-", 0, 0))
 	require.NoError(t, err)
@@ -129,7 +178,7 @@ func TestGatheringLosesNothingInSmallSegments(t *testing.T) {
 				var batches batchCounter
 				p := ourProducer(t, producer.Options{
 					Group: "PG", NameServers: []string{ns.addr}, DefaultTopicQueues: 1, MaxPending: count,
-					ClientOptions: producer.ClientOptions{Hooks: []producer.RPCHook{&batches}},
+					ClientOptions: producer.ClientOptions{Dial: batches.dial},
 				})
 				first, err := p.Send(t.Context(), sentByUs(t, topic, "first-", 0, 0))
 				require.NoError(t, err)
@@ -171,7 +220,7 @@ func TestGatheringEndsWithTheRightToATopic(t *testing.T) {
 		p := ourProducer(t, producer.Options{
 			Group: group, NameServers: []string{ns.addr}, DefaultTopicQueues: 1, MaxPending: count,
 			ClientOptions: producer.ClientOptions{
-				Hooks: []producer.RPCHook{&batches}, Credentials: &producer.Credentials{AccessKey: "ourproducer", SecretKey: "12345678"},
+				Dial: batches.dial, Credentials: &network.Credentials{AccessKey: "ourproducer", SecretKey: "12345678"},
 			},
 		})
 		require.Equal(t, 1, sendAtOnce(t, p, topic, 1))

@@ -20,9 +20,12 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -262,9 +265,9 @@ func requireAll(t *testing.T, got []received, prefix string, count, size int) {
 // requireTrace reads the trace of a transaction's message back from the broker's index.
 func requireTrace(t *testing.T, p *producer.Producer, java *javaProcess, sent producer.TransactionResult) {
 	t.Helper()
-	var records []trace.Context
+	var records []trace.Record
 	eventually(t, patience, java, "trace", func() bool {
-		list, err := p.Client().Query(t.Context(), trace.Topic, sent.MessageID, 32, 0, 0)
+		list, err := (*client.Client)(p.Client()).Query(t.Context(), trace.Topic, sent.MessageID, 32, 0, 0)
 		if err != nil {
 			return false
 		}
@@ -275,14 +278,14 @@ func requireTrace(t *testing.T, p *producer.Producer, java *javaProcess, sent pr
 				records = append(records, c)
 			}
 		}
-		line := trace.NewTimeline(sent.MessageID, records)
+		line := traces.NewTimeline(sent.MessageID, records)
 		return len(line.Sends) == 1 && len(line.Ends) == 1
 	})
-	line := trace.NewTimeline(sent.MessageID, records)
-	require.Equal(t, sent.OffsetID, line.Sends[0].Beans[0].OffsetID)
-	require.Equal(t, trace.Half, line.Sends[0].Beans[0].Type)
+	line := traces.NewTimeline(sent.MessageID, records)
+	require.Equal(t, sent.OffsetID, line.Sends[0].OffsetID)
+	require.Equal(t, traces.Half, line.Sends[0].Type)
 	require.True(t, line.Sends[0].Success)
-	require.Equal(t, trace.StateCommit, line.Ends[0].Beans[0].State)
+	require.Equal(t, "COMMIT_MESSAGE", line.Ends[0].State)
 }
 
 // startGuarded starts a real broker that checks accounts: ourproducer may send and consume all.
@@ -329,13 +332,13 @@ func TestARealBrokerChecksOurSignature(t *testing.T) {
 	eventually(t, patience, b, "registration", func() bool { return len(ns.brokers(t, "TBW102")) == 1 })
 	const topic = "TopicAcl"
 	listener := &decisions{final: true}
-	start := func(group string, k *producer.Credentials) *producer.Producer {
+	start := func(group string, k *network.Credentials) *producer.Producer {
 		return ourProducer(t, producer.Options{
 			Group: group, NameServers: []string{ns.addr}, Retries: -1, ClientOptions: producer.ClientOptions{Credentials: k},
 			Listener: listener, Trace: true,
 		})
 	}
-	p := start("PG_RIGHT", &producer.Credentials{AccessKey: "ourproducer", SecretKey: "12345678"})
+	p := start("PG_RIGHT", &network.Credentials{AccessKey: "ourproducer", SecretKey: "12345678"})
 	total := sendEveryWay(t, p, topic, true)
 	committed, err := p.SendInTransaction(t.Context(), sentByUs(t, topic, "commit-", 0, 0), nil)
 	require.NoError(t, err)
@@ -353,14 +356,14 @@ func TestARealBrokerChecksOurSignature(t *testing.T) {
 	require.Positive(t, listener.checked.Load())
 	require.Zero(t, p.Stats().TraceDiscarded)
 
-	for name, k := range map[string]*producer.Credentials{"PG_NONE": nil, "PG_WRONG": {AccessKey: "ourproducer", SecretKey: "87654321"}} {
+	for name, k := range map[string]*network.Credentials{"PG_NONE": nil, "PG_WRONG": {AccessKey: "ourproducer", SecretKey: "87654321"}} {
 		other := start(name, k)
 		done := make(chan error, 1)
 		require.NoError(t, other.Async(t.Context(), sentByUs(t, topic, "no-", 0, 0), func(_ producer.Result, err error) { done <- err }))
 		_, sync := other.Send(t.Context(), sentByUs(t, topic, "no-", 1, 0))
 		_, transaction := other.SendInTransaction(t.Context(), sentByUs(t, topic, "no-", 2, 0), nil)
 		for _, err := range []error{<-done, sync, transaction} {
-			refused, ok := errors.AsType[*producer.BrokerError](err)
+			refused, ok := errors.AsType[*network.BrokerError](err)
 			require.True(t, ok, "%v", err)
 			require.EqualValues(t, 1, refused.Code)
 		}

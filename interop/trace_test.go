@@ -136,7 +136,6 @@ func tracedSends(t *testing.T, ns *ours) (all []tracedSend) {
 	late := &decisions{final: true}
 	p := ourProducer(t, producer.Options{
 		Group: "PG_TRACED", NameServers: []string{ns.addr}, Listener: late, Trace: true, TraceErrors: true, Retries: -1, CompressFrom: 4096,
-		TraceOptions: producer.TraceOptions{FlushTimeout: 10 * time.Second},
 	})
 	pub := func(m *message.Message, r producer.Result, kind string, length int) {
 		all = append(all, tracedSend{
@@ -194,9 +193,7 @@ func tracedSends(t *testing.T, ns *ours) (all []tracedSend) {
 // tracedConsumer consumes the message with that id with trace on and says what its keys are.
 func tracedConsumer(t *testing.T, ns *ours, id string) (keys string) {
 	t.Helper()
-	d, err := producer.NewAsyncDispatcher("CG_TRACED", producer.TraceOptions{
-		Consumes: true, ClientOptions: &producer.ClientOptions{NameServers: []string{ns.addr}}, FlushTimeout: 10 * time.Second,
-	})
+	d, err := producer.NewDispatcher(&producer.Options{Group: "CG_TRACED", NameServers: []string{ns.addr}})
 	require.NoError(t, err)
 	found := make(chan string, 1)
 	o := ourConsumer(ns.addr, "CG_TRACED", "TopicTraced", &ourSeen{})
@@ -215,7 +212,6 @@ func tracedConsumer(t *testing.T, ns *ours, id string) (keys string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	require.NoError(t, c.Close(ctx))
-	require.Zero(t, d.Discarded())
 	return keys
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // userCommands are run by mqadmin. Each user has the password "password".
@@ -99,7 +100,7 @@ func askAs(t *testing.T, addr, user string, code int32, topic string) *remoting.
 		req.Fields.Set(name, value)
 	}
 	req.Body = []byte("x")
-	(&remoting.Credentials{AccessKey: user, SecretKey: "password"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: user, SecretKey: "password"})
 	return ask(t, patience, addr, req)
 }
 

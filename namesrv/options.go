@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/words"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Options configure a [Server]. The zero value, and nil, mean the defaults below: everything in memory.
@@ -54,7 +55,7 @@ type Options struct {
 	// MaxInflated limits a compressed registration after decompression in bytes. Default 64 MiB.
 	MaxInflated int64
 	// TLS configures encrypted connections.
-	TLS TLS
+	TLS network.TLS
 	// Now is the clock of the tables. Default time.Now.
 	Now func() time.Time
 	// Events is called after a broker has come or gone and the tables have changed, from several goroutines. It may be nil.
@@ -62,25 +63,6 @@ type Options struct {
 	// Logger receives changes of brokers, and problems. Default: discard.
 	Logger *slog.Logger
 }
-
-// TLS configures a server's encrypted connections. The zero value means no TLS: connections that start a handshake are
-// closed.
-//
-// Its fields:
-//
-//	// Mode is disabled, permissive (both kinds are accepted) or enforcing. Required client certificates allow only enforcing.
-//	// Default: enforcing with them, permissive with a certificate, otherwise disabled. Without a certificate, the other modes
-//	// generate a self-signed one. Java: tls.server.mode.
-//	Mode string
-//	// CertFile and KeyFile are PEM files. They are loaded again after a change. Java: tls.server.certPath,
-//	// tls.server.keyPath.
-//	CertFile, KeyFile string
-//	// TrustFile has the certificates that may sign clients' certificates. It needs ClientAuth, which is none, optional or
-//	// require. Java: tls.server.trustCertPath, tls.server.need.client.auth.
-//	TrustFile, ClientAuth string
-//	// Config, if not nil, is used instead of the files. With GetConfigForClient, it needs Mode.
-//	Config *tls.Config
-type TLS = remoting.TLSSettings
 
 // DefaultPort is the port where clients expect a name server.
 const DefaultPort = 9876

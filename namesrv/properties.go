@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // ErrProperty means that the value of a property is not allowed, or that it cannot be changed.
@@ -37,7 +38,7 @@ func supportedSettings() []properties.Setting[Options] {
 		properties.Time("waitSecondsForService", time.Second, func(o *Options) *time.Duration { return &o.WaitTime }),
 		properties.Time("scanNotActiveBrokerInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.ScanEvery }),
 		properties.Time("serverChannelMaxIdleTimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.Idle }),
-	}, remoting.TLSProperties(func(o *Options) *TLS { return &o.TLS }), []properties.Setting[Options]{
+	}, remoting.TLSProperties(func(o *Options) *network.TLS { return &o.TLS }), []properties.Setting[Options]{
 		properties.Time("brokerTimeoutMillis", time.Millisecond, func(o *Options) *time.Duration { return &o.BrokerTimeout }),
 		properties.Time("printIntervalMillis", time.Millisecond, func(o *Options) *time.Duration { return &o.PrintEvery }),
 		properties.Number("maxConnections", 1, math.MaxInt32, func(o *Options) *int { return &o.MaxConns }),

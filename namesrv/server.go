@@ -53,7 +53,7 @@ func New(o *Options) (*Server, error) {
 	if s.kv, err = openKV(opts.KVConfigPath, opts.Logger); err != nil {
 		return nil, err
 	}
-	encryption, err := opts.TLS.Server(opts.Logger)
+	encryption, err := remoting.ServerTLSOf(&opts.TLS, opts.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("name server options: %w", err)
 	}

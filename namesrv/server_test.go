@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestANilServerIsAnInvalidArgument(t *testing.T) {
@@ -33,7 +34,7 @@ func TestWrongOptionsAreNamedAndNothingIsLeft(t *testing.T) {
 	_, err := namesrv.New(&namesrv.Options{BrokerTimeout: -1, Port: 70000})
 	require.ErrorContains(t, err, "BrokerTimeout -1")
 	require.ErrorContains(t, err, "70000")
-	for _, tls := range []namesrv.TLS{
+	for _, tls := range []network.TLS{
 		{Mode: "sometimes"}, {ClientAuth: "require"}, {Mode: "disabled", ClientAuth: "require"}, {CertFile: "absent", KeyFile: "absent"},
 	} {
 		_, err = namesrv.New(&namesrv.Options{TLS: tls})
@@ -134,7 +135,7 @@ func TestPropertiesHaveTheNamesOfTheOriginal(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"serverWorkerThreads"}, unknown)
 	require.Equal(t, &namesrv.Options{
-		Home: "/opt/mq", Port: 9999, BindAddress: "127.0.0.2", Idle: time.Minute, ScanEvery: 5 * time.Second, TLS: namesrv.TLS{Mode: "enforcing"},
+		Home: "/opt/mq", Port: 9999, BindAddress: "127.0.0.2", Idle: time.Minute, ScanEvery: 5 * time.Second, TLS: network.TLS{Mode: "enforcing"},
 	}, o)
 	addr, err := o.Address()
 	require.NoError(t, err)

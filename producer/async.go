@@ -37,6 +37,12 @@ func (p *Producer) AsyncSelect(ctx context.Context, m *message.Message, sel Sele
 	return p.async(ctx, m, chosenBy(sel, arg), done)
 }
 
+// AsyncInOrder is like AsyncSelect, or like Async if sel is nil, but no later send can overtake this one. So it makes only
+// one try, and the caller waits while that try waits for a route, a connection or a full socket.
+func (p *Producer) AsyncInOrder(ctx context.Context, m *message.Message, sel Selector, arg any, done Callback) error {
+	return p.async(ctx, m, target{selector: sel, arg: arg, inOrder: true}, done)
+}
+
 func (p *Producer) async(ctx context.Context, m *message.Message, t target, done Callback) error {
 	s, ok := p.sparePending.Get().(*pending)
 	if !ok {
@@ -86,7 +92,7 @@ func (p *Producer) startAsync(ctx context.Context, s *pending, m *message.Messag
 	s.init(ctx, p, m, r, t, Async, s.began)
 	p.watches.add(ctx, s)
 	if s.cached = p.client.Cached(r.topic); s.cached == nil || len(s.cached.Write) == 0 || !s.try(true) {
-		s.tryLater(ctx)
+		s.tryLater()
 		return nil
 	}
 	s.release()
@@ -94,18 +100,18 @@ func (p *Producer) startAsync(ctx context.Context, s *pending, m *message.Messag
 }
 
 // tryLater starts a first try that may block. Only a caller that needs its sends in order waits for it.
-func (s *pending) tryLater(ctx context.Context) {
-	if client.IsInOrder(ctx) {
+func (s *pending) tryLater() {
+	if s.target.inOrder {
 		s.try(false)
 		return
 	}
 	s.p.work.Go(func() { s.try(false) })
 }
 
-// evaluate is evaluateTry without the retries that would let later sends overtake a send of [client.InOrder].
+// evaluate is evaluateTry without the retries that would let later sends overtake a send of [Producer.AsyncInOrder].
 func (s *pending) evaluate(addr string, a *answer, took time.Duration) (Result, error, bool) {
 	result, err, again := s.evaluateTry(addr, a, took)
-	if again && err != nil && client.IsInOrder(s.budget.parent) {
+	if again && err != nil && s.target.inOrder {
 		again = false
 	}
 	return result, err, again

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 )
 
@@ -40,7 +41,7 @@ func TestAsyncCallsBackOnceWithWhatSendWouldReturn(t *testing.T) {
 		require.Empty(t, done)
 		a.refuses(remoting.MessageIllegal)
 		require.NoError(t, p.Async(t.Context(), msg("T", "x"), into(done)))
-		e, ok := errors.AsType[*producer.BrokerError]((<-done).err)
+		e, ok := errors.AsType[*network.BrokerError]((<-done).err)
 		require.True(t, ok)
 		require.Equal(t, remoting.MessageIllegal, e.Code)
 		require.NoError(t, p.Shutdown(t.Context()))

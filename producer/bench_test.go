@@ -27,11 +27,10 @@ var pause = flag.Duration("pause", 0, "what BenchmarkMatrix waits after each 100
 type nowhere struct{}
 
 func (nowhere) Start(context.Context) error    { return nil }
-func (nowhere) Append(*trace.Context) bool     { return true }
-func (nowhere) Flush(context.Context)          {}
+func (nowhere) Append(...trace.Record) bool    { return true }
 func (nowhere) Shutdown(context.Context) error { return nil }
 
-func TestTracingASendMakesOneContextAndOneBean(t *testing.T) {
+func TestTracingASendMakesOneRecord(t *testing.T) {
 	hook := producer.TracingHook(nowhere{})
 	m := msg("T", "body")
 	require.NoError(t, m.SetKeys("k1", "k2"))
@@ -39,12 +38,11 @@ func TestTracingASendMakesOneContextAndOneBean(t *testing.T) {
 	result := producer.Result{Region: "DefaultRegion", TraceOn: true, OffsetID: "O", MessageID: "M"}
 	c := producer.SendContext{Group: "PG", Message: m, Topic: "T", MessageID: "M", Body: m.Body, Result: &result, Broker: "b:1"}
 	n := testing.AllocsPerRun(100, func() {
-		c.Trace = nil
-		if hook.BeforeSend(&c) != nil || hook.AfterSend(&c) != nil || c.Trace == nil {
+		if hook.BeforeSend(&c) != nil || hook.AfterSend(&c) != nil {
 			t.Error("not traced")
 		}
 	})
-	require.LessOrEqual(t, n, 2.0, "the context, and the list of one bean")
+	require.Equal(t, 1.0, n, "the list of one record")
 }
 
 // tcpBroker starts a name server and a broker that responds at once, so that benchmarks measure only the producer.

@@ -127,7 +127,6 @@ func TestAnAsyncSendDoesNotWaitForABrokerThatDoesNotRead(t *testing.T) {
 // hanging is a hook that does not return.
 type hanging struct{ until chan struct{} }
 
-func (hanging) Name() string                              { return "hanging" }
 func (hanging) BeforeSend(*producer.SendContext) error    { return nil }
 func (h hanging) AfterSend(_ *producer.SendContext) error { <-h.until; return nil }
 

@@ -63,34 +63,6 @@ func TestOneCallbackRunsForEachProcessor(t *testing.T) {
 	})
 }
 
-func TestSizesOfTheTracePool(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, _ := tracedWorld(t)
-		g := &gate{}
-		d, err := producer.NewAsyncDispatcher("PG", producer.TraceOptions{
-			BatchSize: 1, ClientOptions: &producer.ClientOptions{NameServers: []string{"ns:9876"}, Dial: w.net.Dial, Hooks: []producer.RPCHook{g}},
-		})
-		require.NoError(t, err)
-		require.NoError(t, d.Start(t.Context()))
-		defer func() { require.NoError(t, d.Shutdown(t.Context())) }()
-		add := func(n int) {
-			for range n {
-				require.True(t, d.Append(traceOf("T", "x")))
-				synctest.Wait()
-			}
-		}
-		add(1) // connects
-		hold := make(chan struct{})
-		defer close(hold)
-		g.set(hold)
-		for _, step := range []struct{ more, workers, discarded int }{{10, 10, 0}, {2048, 10, 0}, {1, 11, 0}, {9, 20, 0}, {1, 20, 1}} {
-			add(step.more)
-			require.EqualValues(t, step.workers, g.held.Load())
-			require.EqualValues(t, step.discarded, d.Discarded())
-		}
-	})
-}
-
 func TestATraceMessageIsGivenUpAfterFiveSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
@@ -100,10 +72,10 @@ func TestATraceMessageIsGivenUpAfterFiveSeconds(t *testing.T) {
 			}
 			return nil
 		})
-		d := w.dispatcher(producer.TraceOptions{BatchSize: 1})
+		d := w.dispatcher("")
 		require.NoError(t, d.Start(t.Context()))
 		require.True(t, d.Append(traceOf("T", "x")))
-		time.Sleep(4990 * time.Millisecond)
+		time.Sleep(linger + 4990*time.Millisecond)
 		require.Zero(t, d.Discarded())
 		time.Sleep(20 * time.Millisecond)
 		require.EqualValues(t, 1, d.Discarded())
@@ -112,21 +84,17 @@ func TestATraceMessageIsGivenUpAfterFiveSeconds(t *testing.T) {
 
 func TestSizeLimitsOfATraceMessage(t *testing.T) {
 	for _, c := range []struct {
-		maxBytes            int
 		records             []int
 		messages, discarded int
 	}{
-		{0, []int{118_000}, 1, 0},
-		{0, []int{118_001}, 0, 1},
-		{0, []int{59_000, 59_000}, 1, 0},
-		{0, []int{59_000, 59_001}, 2, 0},
-		{200_000, []int{128_000}, 1, 0},
-		{200_000, []int{128_001}, 0, 1},
-		{200_000, []int{70_000, 70_000}, 2, 0},
+		{[]int{118_000}, 1, 0},
+		{[]int{118_001}, 0, 1},
+		{[]int{59_000, 59_000}, 1, 0},
+		{[]int{59_000, 59_001}, 2, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, a := tracedWorld(t)
-			d := w.dispatcher(producer.TraceOptions{MaxBytes: c.maxBytes})
+			d := w.dispatcher("")
 			require.NoError(t, d.Start(t.Context()))
 			for _, size := range c.records {
 				record := traceOf("T", "x")
@@ -134,7 +102,7 @@ func TestSizeLimitsOfATraceMessage(t *testing.T) {
 				record.Group += strings.Repeat("g", size-len(record.AppendTo(nil)))
 				require.True(t, d.Append(record))
 			}
-			d.Flush(t.Context())
+			time.Sleep(linger + time.Millisecond)
 			require.Len(t, a.got(), c.messages, "%+v", c)
 			require.EqualValues(t, c.discarded, d.Discarded(), "%+v", c)
 		})
@@ -144,7 +112,7 @@ func TestSizeLimitsOfATraceMessage(t *testing.T) {
 func TestAlternatingTopicsShareTraceMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
-		d := w.dispatcher(producer.TraceOptions{})
+		d := w.dispatcher("")
 		require.NoError(t, d.Start(t.Context()))
 		for range 40 {
 			require.True(t, d.Append(traceOf("T", "t")))

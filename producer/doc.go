@@ -34,7 +34,7 @@
 // The producer never modifies a message. If a response is lost, a retry may store the message twice; both copies have the
 // same unique id. A nil error means that the broker has met its configured durability. If it has stored the message
 // without that, the send returns its [Result] and [ErrUnconfirmed], and is not repeated. A [*SendError] lists the tries and
-// wraps a sentinel error or a [*BrokerError].
+// wraps a sentinel error or a [*network.BrokerError].
 //
 // When a broker with slaves loses its master, the producer watches the name servers for a successor for ten seconds.
 // During that time, a send that has no other broker waits within its budget.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 )
 
@@ -97,7 +98,7 @@ func refuseAsFollower(req *remoting.Command) *remoting.Command {
 func TestASendThatAFollowerRefusesGoesToTheLeader(t *testing.T) {
 	withMembers(t, func(t *testing.T, w *world, a, b *fakeBroker, send func() error) {
 		a.answers(refuseAsFollower)
-		var refused *producer.BrokerError
+		var refused *network.BrokerError
 		require.ErrorAs(t, send(), &refused) // no leader comes
 		time.AfterFunc(time.Second, func() { w.members(map[int64]string{0: b.addr, 1: a.addr}) })
 		require.NoError(t, send())

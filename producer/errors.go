@@ -26,7 +26,7 @@ var (
 	ErrTooLarge = errors.New("message too large")
 	// ErrSelector means that a selector chose no queue.
 	ErrSelector = errors.New("no queue selected")
-	// ErrNoListener means that a transaction has no listener or executor.
+	// ErrNoListener means that a transaction has no listener.
 	ErrNoListener = errors.New("no transaction listener")
 	// ErrUnconfirmed means that the broker has stored the message, but with a status other than [OK]. A crash of the broker may
 	// lose it. The send also returns its [Result]. Sending the message again makes a second copy.
@@ -51,22 +51,6 @@ var (
 	// ErrTooManyRequests means that the limit of sends in flight is reached: slow down, batch, or raise it.
 	ErrTooManyRequests = remoting.ErrTooManyRequests
 )
-
-// BrokerError is a broker's refusal, with its code and text.
-//
-// Its fields:
-//
-//	// Code is the response code. Remark is the server's explanation.
-//	Code   int32
-//	Remark string
-//	// Addr is the server's address. Request is the request code.
-//	Addr    string
-//	Request int32
-//
-// Its methods:
-//
-//	Error() string
-type BrokerError = client.BrokerError
 
 // SendError describes a failed or unconfirmed send.
 type SendError struct {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
@@ -24,7 +25,7 @@ func TestAnAsyncSendBeforeTheConnectionHasOneTurnAndOneChoice(t *testing.T) {
 		a := w.broker("a")
 		w.topic("T", 4, a)
 		p := w.start(producer.Options{})
-		_, err := p.Client().Route(t.Context(), "T", nil) // known, but there is no connection yet
+		_, err := (*client.Client)(p.Client()).Route(t.Context(), "T", nil) // known, but there is no connection yet
 		require.NoError(t, err)
 		done := make(chan outcome, 16)
 		for range 8 {
@@ -49,15 +50,11 @@ func TestAnAsyncSendBeforeTheConnectionHasOneTurnAndOneChoice(t *testing.T) {
 	})
 }
 
-// shy is a hook that panics even in Name.
-type shy struct{ SendHooks }
+// shy is a hook that panics and fails.
+type shy struct{}
 
-// SendHooks supplies the remaining hook methods.
-type SendHooks struct{}
-
-func (SendHooks) BeforeSend(*producer.SendContext) error { panic("before") }
-func (SendHooks) AfterSend(*producer.SendContext) error  { return errors.New("after") }
-func (shy) Name() string                                 { panic("name") }
+func (shy) BeforeSend(*producer.SendContext) error { panic("before") }
+func (shy) AfterSend(*producer.SendContext) error  { return errors.New("after") }
 
 func TestWhatIsMissingIsToldOrDoneWithout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -79,12 +76,10 @@ func TestWhatIsMissingIsToldOrDoneWithout(t *testing.T) {
 		require.NoError(t, p.Shutdown(t.Context()))
 	})
 	for name, o := range map[string]producer.Options{
-		"a hook is nil": {Hooks: []producer.SendHook{nil}},
-		"the steps of Latency are not in ascending order": {Latency: []producer.LatencyStep{{From: 2}, {From: 1}}},
-		"CallbackWorkers is negative":                     {CallbackWorkers: -1},
-		"ClientOptions: a hook is nil":                    {ClientOptions: producer.ClientOptions{Hooks: []producer.RPCHook{nil}}},
-		"CompressLevel 10 must be between -1":             {CompressLevel: 10},
-		`group "" is empty or reserved`:                   {Group: "-"},
+		"a hook is nil":                       {Hooks: []producer.SendHook{nil}},
+		"CallbackWorkers is negative":         {CallbackWorkers: -1},
+		"CompressLevel 10 must be between -1": {CompressLevel: 10},
+		`group "" is empty or reserved`:       {Group: "-"},
 	} {
 		o.NameServers = []string{"ns:9876"}
 		if o.Group == "" {
@@ -94,38 +89,22 @@ func TestWhatIsMissingIsToldOrDoneWithout(t *testing.T) {
 		}
 		_, err := producer.New(&o)
 		require.ErrorIs(t, err, producer.ErrOptions, name)
-		require.ErrorContains(t, err, strings.TrimPrefix(name, "ClientOptions: "))
+		require.ErrorContains(t, err, name)
 	}
 	_, err := producer.New(nil)
-	require.ErrorIs(t, err, producer.ErrOptions)
-}
-
-func TestATracesOptionsMustLetItWork(t *testing.T) {
-	connect := &producer.ClientOptions{NameServers: []string{"ns:9876"}}
-	for name, o := range map[string]producer.TraceOptions{
-		"QueueSize": {QueueSize: -1}, "PoolQueue": {PoolQueue: -1}, "Workers": {Workers: -1}, "MaxWorkers": {MaxWorkers: -1},
-		"BatchSize": {BatchSize: -1}, "MaxBytes": {MaxBytes: -1}, "Linger": {Linger: -1}, "SendTimeout": {SendTimeout: -1}, "FlushTimeout": {FlushTimeout: -1},
-	} {
-		o.ClientOptions = connect
-		_, err := producer.NewAsyncDispatcher("PG", o)
-		require.ErrorIs(t, err, producer.ErrOptions)
-		require.ErrorContains(t, err, name+" is negative")
-	}
-	_, err := producer.NewAsyncDispatcher("PG", producer.TraceOptions{})
 	require.ErrorIs(t, err, producer.ErrOptions)
 }
 
 func TestWhatADispatcherNeverSentCountsAsDiscarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		d, err := producer.NewAsyncDispatcher("PG", producer.TraceOptions{ClientOptions: &producer.ClientOptions{NameServers: []string{"ns:9876"}, Dial: w.net.Dial}})
-		require.NoError(t, err)
+		d := w.dispatcher("")
 		for range 3 {
-			require.True(t, d.Append(&trace.Context{Beans: []trace.Bean{{Topic: "T"}}}))
+			require.True(t, d.Append(trace.Record{Topic: "T"}))
 		}
 		require.NoError(t, d.Shutdown(t.Context())) // it was never started
 		require.EqualValues(t, 3, d.Discarded())
-		require.False(t, d.Append(&trace.Context{}))
+		require.False(t, d.Append(trace.Record{}))
 		require.EqualValues(t, 4, d.Discarded())
 		require.ErrorIs(t, d.Start(t.Context()), producer.ErrClosed)
 	})
@@ -152,28 +131,6 @@ func TestABatchIsLimitedAsItIsSent(t *testing.T) {
 			sent += len(batch)
 		}
 		require.Equal(t, 1000, sent)
-	})
-}
-
-// jumpy is an RPC hook that panics.
-type jumpy struct{}
-
-func (jumpy) BeforeRequest(string, *remoting.Command)                    { panic("before") }
-func (jumpy) AfterResponse(string, *remoting.Command, *remoting.Command) { panic("after") }
-
-func TestAnRPCHooksPanicHarmsNoSend(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.topic("T", 1, w.broker("a"))
-		p := w.start(producer.Options{ClientOptions: producer.ClientOptions{NameServers: []string{"ns:9876"}, Hooks: []producer.RPCHook{jumpy{}}}})
-		_, err := p.Send(t.Context(), msg("T", "x"))
-		require.NoError(t, err)
-		done := make(chan outcome, 2)
-		require.NoError(t, p.Async(t.Context(), msg("T", "x"), into(done)))
-		require.NoError(t, (<-done).err)
-		time.Sleep(time.Minute) // heartbeats continue
-		require.NoError(t, p.Async(t.Context(), msg("T", "x"), into(done)))
-		require.NoError(t, (<-done).err)
 	})
 }
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/trace"
 )
 
 // Limits of gathering.
@@ -32,7 +32,7 @@ const (
 
 // gatherable reports whether a message means the same to a broker in a batch as alone, if its properties allow that.
 func (r *prepared) gatherable() bool {
-	plain := r.sysFlag == 0 && r.kind == trace.Normal && !r.reply
+	plain := r.sysFlag == 0 && r.kind == traces.Normal && !r.reply
 	if !plain || len(r.body) == 0 || r.itemSize() > maxGathered {
 		return false
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 )
 
@@ -125,7 +126,7 @@ func TestALateSuccessDoesNotOutweighADenial(t *testing.T) {
 }
 
 func TestABatchDoesNotRelyOnAnOldSuccess(t *testing.T) {
-	for age, account := range map[time.Duration]*producer.Credentials{time.Second: nil, time.Nanosecond: {AccessKey: "a", SecretKey: "b"}} {
+	for age, account := range map[time.Duration]*network.Credentials{time.Second: nil, time.Nanosecond: {AccessKey: "a", SecretKey: "b"}} {
 		inBursts(t, producer.Options{ClientOptions: producer.ClientOptions{Credentials: account}}, false, func(_ *testing.T, j *jam) {
 			time.Sleep(age)
 			j.requireGathered(3)

@@ -172,8 +172,6 @@ func with(t *testing.T, body string, properties ...string) *message.Message {
 // countingHook records the results that hooks see, by message id.
 type countingHook struct{ before, after sync.Map }
 
-func (h *countingHook) Name() string { return "counting" }
-
 func (h *countingHook) BeforeSend(c *producer.SendContext) error {
 	h.before.Store(c.MessageID, string(c.Body))
 	return nil

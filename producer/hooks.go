@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/trace"
 )
 
 // Mode identifies a way to send.
@@ -21,8 +20,6 @@ const (
 // SendHook observes each send. A hook's errors and panics are logged and affect neither the send nor other hooks. Its
 // methods may be called from many goroutines.
 type SendHook interface {
-	// Name identifies the hook in the log.
-	Name() string
 	// BeforeSend is called once per send, after the first broker is chosen.
 	BeforeSend(c *SendContext) error
 	// AfterSend is called when the outcome is known, before any callback. A successful oneway send has no Result.
@@ -39,7 +36,6 @@ type SendContext struct {
 	Topic     string
 	MessageID string
 	Body      []byte
-	Type      trace.MessageType
 	Mode      Mode
 	// Queue and Broker are the target of the last try.
 	Queue  Queue
@@ -51,17 +47,9 @@ type SendContext struct {
 	// Result is nil for failed and oneway sends. Err is the send's error. An unconfirmed send has both.
 	Result *Result
 	Err    error
-	// Trace is reserved for the tracing hook.
-	Trace *trace.Context
-}
 
-// endContext describes the end of a transaction for tracing.
-type endContext struct {
-	message           *message.Message
-	topic, id, broker string
-	transactionID     string
-	state             TransactionState
-	fromCheck         bool
+	kind     int   // the Type of its trace record
+	tracedAt int64 // when the tracing hook saw the send begin, Unix ms
 }
 
 func (p *Producer) before(c *SendContext) {
@@ -79,20 +67,10 @@ func (p *Producer) after(c *SendContext) {
 func (p *Producer) guard(h SendHook, when string, f func() error) {
 	defer func() {
 		if v := recover(); v != nil {
-			p.opts.Logger.Error("send hook", "hook", nameOf(h), "when", when, "err", fmt.Sprintf("panic: %v", v))
+			p.opts.Logger.Error("send hook", "hook", fmt.Sprintf("%T", h), "when", when, "err", fmt.Sprintf("panic: %v", v))
 		}
 	}()
 	if err := f(); err != nil {
-		p.opts.Logger.Warn("send hook", "hook", nameOf(h), "when", when, "err", err)
+		p.opts.Logger.Warn("send hook", "hook", fmt.Sprintf("%T", h), "when", when, "err", err)
 	}
-}
-
-// nameOf returns a hook's name, or its type if Name panics.
-func nameOf(h SendHook) (name string) {
-	defer func() {
-		if v := recover(); v != nil {
-			name = fmt.Sprintf("%T", h)
-		}
-	}()
-	return h.Name()
 }

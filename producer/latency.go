@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// LatencyStep avoids a broker for the duration Avoid after a response that took at least From.
-type LatencyStep struct{ From, Avoid time.Duration }
-
-// DefaultLatency returns the table of RocketMQ 4.9. An error counts as a latency of 30 s.
-func DefaultLatency() []LatencyStep {
-	return []LatencyStep{
-		{50 * time.Millisecond, 0},
-		{100 * time.Millisecond, 0},
+// penalty returns how long to avoid a broker after a response that took latency, by the table of RocketMQ 4.9.
+func penalty(latency time.Duration) (avoid time.Duration) {
+	for _, step := range [...]struct{ from, avoid time.Duration }{
 		{550 * time.Millisecond, 30 * time.Second},
 		{time.Second, 60 * time.Second},
 		{2 * time.Second, 120 * time.Second},
 		{3 * time.Second, 180 * time.Second},
 		{15 * time.Second, 600 * time.Second},
+	} {
+		if latency >= step.from {
+			avoid = step.avoid
+		}
 	}
+	return avoid
 }
 
 // errorLatency is the latency recorded for an unanswered try.
@@ -27,8 +27,6 @@ const errorLatency = 30 * time.Second
 
 // latencies holds each broker's last latency and the end of its penalty.
 type latencies struct {
-	steps []LatencyStep
-
 	mu      sync.Mutex
 	brokers map[string]fault
 }
@@ -40,14 +38,7 @@ type fault struct {
 
 // observe records a broker's latency. A short penalty does not replace a longer one.
 func (l *latencies) observe(broker string, latency time.Duration) {
-	var avoid time.Duration
-	for _, s := range slices.Backward(l.steps) {
-		if latency >= s.From {
-			avoid = s.Avoid
-			break
-		}
-	}
-	until := time.Now().Add(avoid)
+	until := time.Now().Add(penalty(latency))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if before := l.brokers[broker]; before.until.After(until) {

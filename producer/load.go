@@ -65,7 +65,7 @@ func (p *Producer) newLoad(l *lane, open bool) *load {
 // recycle keeps the memory of a load whose riders have their outcomes.
 func (d *load) recycle() {
 	p := d.lane.topic.p
-	if d.lent || p.rpcHooks || cap(d.body) > 2*maxBatchBytes { // a hook may have kept the request
+	if d.lent || cap(d.body) > 2*maxBatchBytes {
 		return
 	}
 	clear(d.riders)

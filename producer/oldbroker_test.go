@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 )
 
@@ -91,6 +92,6 @@ func TestABrokerThatAnswersNoHeartbeatIsWaitedForOnce(t *testing.T) {
 	})
 }
 
-func errorAs(err error) (*producer.BrokerError, bool) {
-	return errors.AsType[*producer.BrokerError](err)
+func errorAs(err error) (*network.BrokerError, bool) {
+	return errors.AsType[*network.BrokerError](err)
 }

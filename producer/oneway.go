@@ -13,11 +13,6 @@ func (p *Producer) Oneway(ctx context.Context, m *message.Message) error {
 	return p.oneway(ctx, m, target{})
 }
 
-// OnewayTo is like Oneway, but uses the given queue.
-func (p *Producer) OnewayTo(ctx context.Context, m *message.Message, q Queue) error {
-	return p.oneway(ctx, m, target{queue: &q})
-}
-
 // OnewaySelect is like Oneway, but uses the queue that sel chooses.
 func (p *Producer) OnewaySelect(ctx context.Context, m *message.Message, sel Selector, arg any) error {
 	return p.oneway(ctx, m, chosenBy(sel, arg))

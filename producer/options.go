@@ -12,102 +12,20 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/dialect"
-	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// Client is one client instance: one id, one connection to each broker. Producers and consumers of different groups may share it.
-// Its method ID returns that id, and Close ends the connections.
-type Client = client.Client
+// ClientOptions say how a client connects.
+type ClientOptions = network.ClientOptions
 
-// ClientOptions configure a [Client].
-//
-// Its fields:
-//
-//	// NameServers lists the host:port of each name server. Java: namesrvAddr; see [ParseNameServers].
-//	NameServers []string
-//	// AddressServer is the URL of a page that lists the name servers. The client reads it at startup and every two minutes.
-//	// Java: rocketmq.namesrv.domain.
-//	AddressServer string
-//	// InstanceName distinguishes clients on one machine. Default: the process id and the time. A non-empty Unit is appended
-//	// to the client id. Java: instanceName, unitName.
-//	InstanceName, Unit string
-//	// KeepInstanceName keeps the name DEFAULT, so that a broadcast consumer finds its offsets after a restart.
-//	KeepInstanceName bool
-//	// IP is the address used in client and message ids. Default: the first non-loopback address, or 127.0.0.1.
-//	IP netip.Addr
-//	// Namespace is a prefix for topics and groups, as in NS%T. Java: namespace.
-//	Namespace string
-//	// RouteEvery and HeartbeatEvery are the intervals of route refreshes and heartbeats. Default 30 s each. A newly
-//	// discovered broker gets a heartbeat at once. Java: pollNameServerInterval, heartbeatBrokerInterval.
-//	RouteEvery, HeartbeatEvery time.Duration
-//	// CallTimeout limits each internal request, such as a route lookup. Default 3 s. Java: mqClientApiTimeout.
-//	CallTimeout time.Duration
-//	// TLS, if not nil, encrypts every connection. Java: tls.enable.
-//	TLS *tls.Config
-//	// Credentials, if not nil, sign every request. Java: AclClientRPCHook.
-//	Credentials *Credentials
-//	// Hooks are called in order for every request and response. Java: RPCHook.
-//	Hooks []RPCHook
-//	// Dial makes a connection. Default: TCP.
-//	Dial func(ctx context.Context, addr string) (net.Conn, error)
-//	// ConnectTimeout limits connecting. Default 3 s.
-//	ConnectTimeout time.Duration
-//	// Idle is the time without traffic after which a connection is closed. Default 120 s.
-//	Idle time.Duration
-//	// MaxAsync and MaxOneway limit such requests in flight. Default 65 535 each. Java: com.rocketmq.remoting.clientAsyncSemaphoreValue,
-//	// com.rocketmq.remoting.clientOnewaySemaphoreValue.
-//	MaxAsync, MaxOneway int
-//	// SocketBuffer is the size of each socket's buffers, bytes. Default: the system's. Java: com.rocketmq.remoting.socket.sndbuf.size.
-//	SocketBuffer int
-//	// MaxBody limits the decompressed size of a received body, in bytes. Default 64 MiB.
-//	MaxBody int
-//	// Logger receives route changes and errors, never a line per message. Default: discard.
-//	Logger *slog.Logger
-type ClientOptions = client.Options
-
-// Credentials sign requests for a broker that checks them.
-//
-// Its fields:
-//
-//	AccessKey, SecretKey string
-//	// SecurityToken is sent and signed if it is not empty.
-//	SecurityToken string
-type Credentials = client.Credentials
-
-// RPCHook observes every request and response of a client.
-//
-// Its methods:
-//
-//	// BeforeRequest may change the request's fields; it is signed afterwards.
-//	BeforeRequest(addr string, req *remoting.Command)
-//	// AfterResponse is called for each response.
-//	AfterResponse(addr string, req, resp *remoting.Command)
-type RPCHook = client.RPCHook
-
-// NewClient returns a client instance to share. Its owner closes it, after the producers and consumers that use it.
-func NewClient(o *ClientOptions) (*Client, error) { return client.New(o) }
-
-// ParseNameServers reads "host:port;host:port".
-func ParseNameServers(list string) []string { return client.ParseNameServers(list) }
-
-// Queue is one queue of a topic.
-//
-// Its fields:
-//
-//	Topic, BrokerName string
-//	QueueID           int32
-//
-// Its methods:
-//
-//	Compare(other Queue) int
-//	String() string
-type Queue = client.Queue
+// Queue names one queue of a topic on one broker.
+type Queue = network.Queue
 
 // Compression selects the algorithm that compresses bodies.
 type Compression int
@@ -151,8 +69,6 @@ type Options struct {
 	RetrySameQueue bool
 	// AvoidSlow temporarily skips brokers that responded slowly or not at all. Java: sendLatencyFaultEnable.
 	AvoidSlow bool
-	// Latency is the table for AvoidSlow, in ascending order. Default: [DefaultLatency].
-	Latency []LatencyStep
 
 	// MaxMessageSize limits a body or a whole batch, in bytes. Default 4 MiB, or 128 KiB in dialect 3.1. Java:
 	// maxMessageSize.
@@ -202,9 +118,7 @@ type Options struct {
 	TraceTopic string
 	// TraceErrors also traces failed sends.
 	TraceErrors bool
-	// TraceOptions tune the dispatcher.
-	TraceOptions TraceOptions
-	// Dispatcher replaces the default [AsyncDispatcher].
+	// Dispatcher receives the trace records instead of the trace topic.
 	Dispatcher trace.Dispatcher
 
 	// Dialect selects the RocketMQ version whose client defaults apply. Default 4.9. A 3.1 broker ignores newer request
@@ -262,9 +176,6 @@ func (o *Options) withDefaults() (Options, error) {
 			d.RetryCodes = append(d.RetryCodes, remoting.SystemBusy, remoting.GoAway)
 		}
 	}
-	if d.Latency = slices.Clone(d.Latency); d.Latency == nil {
-		d.Latency = DefaultLatency()
-	}
 	d.MaxMessageSize = cmp.Or(d.MaxMessageSize, d.Dialect.ClientMaxBody)
 	d.CompressFrom = cmp.Or(d.CompressFrom, 4096)
 	d.CompressLevel = cmp.Or(d.CompressLevel, 5)
@@ -275,6 +186,7 @@ func (o *Options) withDefaults() (Options, error) {
 	d.DefaultTopicQueues = cmp.Or(d.DefaultTopicQueues, 4)
 	d.CheckWorkers = cmp.Or(d.CheckWorkers, 1)
 	d.CheckQueue = cmp.Or(d.CheckQueue, 2000)
+	d.TraceTopic = cmp.Or(strings.TrimSpace(d.TraceTopic), trace.Topic)
 	d.Hooks = slices.Clone(d.Hooks)
 	d.Logger = badnews.Or(d.Logger)
 	if d.NameServers != nil {
@@ -318,9 +230,6 @@ func (o *Options) check() error {
 	}
 	if slices.Contains(o.Hooks, nil) {
 		errs = append(errs, errors.New("a hook is nil"))
-	}
-	if !slices.IsSortedFunc(o.Latency, func(a, b LatencyStep) int { return cmp.Compare(a.From, b.From) }) {
-		errs = append(errs, errors.New("the steps of Latency are not in ascending order"))
 	}
 	if topic := strings.TrimSpace(o.TraceTopic); topic != "" && !message.ValidTopic(topic) {
 		errs = append(errs, fmt.Errorf("TraceTopic %q is not a valid topic name", o.TraceTopic))

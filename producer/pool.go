@@ -14,11 +14,9 @@ type taskFunc func()
 
 func (f taskFunc) run() { f() }
 
-// pool runs tasks on goroutines that exit when idle. Like a Java thread pool, it starts up to core goroutines, then
-// queues tasks, and grows to limit only when the queue is full.
+// pool runs tasks on goroutines that exit when idle. It starts up to limit goroutines, and then queues tasks.
 type pool struct {
-	core, limit, queue int
-	around             func(work func()) // optional wrapper around each goroutine's work
+	limit, queue int
 
 	mu      sync.Mutex
 	waiting []task // those before first have started
@@ -50,15 +48,13 @@ func (p *pool) add(t task) bool {
 	switch {
 	case p.closed:
 		return false
-	case p.running < p.core:
+	case p.running < p.limit:
 		p.spawn(t)
 	case len(p.waiting)-p.first < p.queue:
 		if len(p.waiting) == cap(p.waiting) && p.first > len(p.waiting)/2 {
 			p.waiting, p.first = slices.Delete(p.waiting, 0, p.first), 0
 		}
 		p.waiting = append(p.waiting, t)
-	case p.running < p.limit:
-		p.spawn(t)
 	default:
 		return false
 	}
@@ -75,14 +71,6 @@ func (p *pool) spawn(t task) {
 // work runs t and then the queued tasks.
 func (p *pool) work(t task) {
 	defer p.all.Done()
-	if p.around != nil {
-		p.around(func() { p.drain(t) })
-		return
-	}
-	p.drain(t)
-}
-
-func (p *pool) drain(t task) {
 	for ; t != nil; t = p.next() {
 		t.run()
 	}

@@ -14,12 +14,11 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
-	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/trace"
 )
 
 // maxTopic is the longest topic that every RocketMQ version accepts, in bytes.
@@ -74,7 +73,7 @@ type prepared struct {
 	batch      bool
 	reply      bool
 	priority   int32 // only of a batch; -1: none
-	kind       trace.MessageType
+	kind       int   // the Type of its trace record
 
 	gathers bool   // it may travel in a batch with other sends
 	inBatch string // its properties there; they end with a separator, because brokers append those of the batch
@@ -130,14 +129,14 @@ func delayed(m *message.Message) bool {
 }
 
 // typeOf returns a message's type for tracing.
-func typeOf(m *message.Message, add []string) trace.MessageType {
+func typeOf(m *message.Message, add []string) int {
 	switch {
 	case len(add) == 0 && delayed(m):
-		return trace.Delay
+		return traces.Delay
 	case slices.Contains(add, message.PropertyTransactionPrepared) || m.Property(message.PropertyTransactionPrepared) == "true":
-		return trace.Half
+		return traces.Half
 	}
-	return trace.Normal
+	return traces.Normal
 }
 
 // encodeProperties encodes the message's properties in order, followed by add, the unique id and a default WAIT. It omits
@@ -190,7 +189,7 @@ func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []strin
 	idAt := len(b)
 	b = append(b, r.id...)
 	if r.id == "" {
-		b = client.AppendUniqueID(p.client, b, now)
+		b = p.client.AppendUniqueID(b, now)
 	}
 	idEnd := len(b)
 	if !wait && !r.reply {

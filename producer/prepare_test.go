@@ -252,11 +252,9 @@ func TestBuiltInSelectorsTakeAnyArgument(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, tt.want, q.QueueID, "%v", tt.arg)
 	}
-	for _, sel := range []producer.Selector{producer.ByKey, producer.ByRandom} {
-		q, err := sel(queues, nil, "text")
-		require.NoError(t, err)
-		require.Contains(t, queues, q)
-	}
+	q, err := producer.ByKey(queues, nil, "text")
+	require.NoError(t, err)
+	require.Contains(t, queues, q)
 }
 
 func TestAChosenQueueIsTriedOnce(t *testing.T) {
@@ -288,7 +286,7 @@ func TestAChosenQueueIsTriedOnce(t *testing.T) {
 		done := make(chan outcome, 1)
 		require.NoError(t, p.AsyncTo(t.Context(), msg("T", "x"), q, into(done)))
 		require.Error(t, (<-done).err)
-		require.NoError(t, p.OnewayTo(t.Context(), msg("T", "x"), q))
+		require.NoError(t, p.OnewaySelect(t.Context(), msg("T", "x"), given, q))
 		synctest.Wait()
 		require.Len(t, a.got(), 10)
 	})
@@ -323,8 +321,6 @@ type recorder struct {
 	log  *[]string
 	fail bool
 }
-
-func (h recorder) Name() string { return h.name }
 
 func (h recorder) BeforeSend(c *producer.SendContext) error {
 	*h.log = append(*h.log, h.name+" before "+c.Broker)
@@ -367,4 +363,9 @@ func TestHooksRunInOrderAndHarmNothing(t *testing.T) {
 		require.Error(t, (<-done).err)
 		require.Equal(t, []string{"one before " + a.addr, "two before " + a.addr, "one after false true 1", "two after false true 1"}, log)
 	})
+}
+
+// given is a selector that chooses the queue in its arg.
+func given(_ []producer.Queue, _ *message.Message, arg any) (producer.Queue, error) {
+	return arg.(producer.Queue), nil
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
 
@@ -25,13 +27,12 @@ const (
 type Producer struct {
 	opts       Options // set by New, then read-only
 	group      string  // with the namespace
-	client     *Client
+	client     *client.Client
 	ownsClient bool
 	hooks      []SendHook
 	// hooksMayWait is true if a send calls user code, which may block. The built-in dispatcher never blocks.
 	hooksMayWait bool
-	rpcHooks     bool             // the client instance has hooks
-	signs        bool             // it has credentials, or hooks that may add some
+	signs        bool             // the client instance has credentials
 	tracer       trace.Dispatcher // nil: no trace
 	compressors  compressors
 
@@ -73,9 +74,9 @@ func New(o *Options) (*Producer, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Producer{opts: opts, client: opts.Client, hooks: opts.Hooks, drained: make(chan struct{}, 1)}
+	p := &Producer{opts: opts, client: (*client.Client)(opts.Client), hooks: opts.Hooks, drained: make(chan struct{}, 1)}
 	if p.client == nil {
-		if p.client, err = NewClient(&opts.ClientOptions); err != nil {
+		if p.client, err = client.New(&opts.ClientOptions); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 		}
 		p.ownsClient = true
@@ -88,15 +89,14 @@ func New(o *Options) (*Producer, error) {
 	p.group = p.client.Namespace().Wrap(opts.Group)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.permits = permits{maxCount: opts.MaxPending, maxBytes: opts.MaxPendingBytes}
-	p.callbacks = pool{core: opts.CallbackWorkers, limit: opts.CallbackWorkers, queue: opts.MaxPending}
-	p.checks = pool{core: opts.CheckWorkers, limit: opts.CheckWorkers, queue: opts.CheckQueue}
-	p.requests.waiting = map[string]chan reply{}
+	p.callbacks = pool{limit: opts.CallbackWorkers, queue: opts.MaxPending}
+	p.checks = pool{limit: opts.CheckWorkers, queue: opts.CheckQueue}
+	p.requests.waiting = map[string]chan *message.Received{}
 	if opts.AvoidSlow {
-		p.latencies = &latencies{steps: opts.Latency, brokers: map[string]fault{}}
+		p.latencies = &latencies{brokers: map[string]fault{}}
 	}
 	p.hooksMayWait = len(p.hooks) > 0 || opts.Dispatcher != nil
-	p.rpcHooks = len(p.client.Options().Hooks) > 0
-	p.signs = p.rpcHooks || p.client.Options().Credentials != nil
+	p.signs = p.client.Options().Credentials != nil
 	p.topics.table = map[[2]string]*brokerTopic{}
 	p.watches.table = map[<-chan struct{}]*watch{}
 	p.buildTrace()
@@ -112,7 +112,7 @@ func (p *Producer) Start(ctx context.Context) error {
 	if !p.state.CompareAndSwap(created, running) {
 		return fmt.Errorf("start: %w", p.stateError())
 	}
-	if err := p.client.RegisterProducer(p.group, p); err != nil {
+	if err := p.client.RegisterProducer(p.group, member{p}); err != nil {
 		p.state.Store(stopped)
 		if p.ownsClient {
 			p.client.Close()
@@ -129,9 +129,6 @@ func (p *Producer) Start(ctx context.Context) error {
 	}
 	return nil
 }
-
-// Client returns the producer's client instance.
-func (p *Producer) Client() *Client { return p.client }
 
 // Group returns the producer group, including the namespace.
 func (p *Producer) Group() string { return p.group }

@@ -3,7 +3,6 @@ package producer
 import (
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -40,8 +39,8 @@ func (t *brokerTopic) learn(passed checks, epoch uint32, resp *remoting.Command)
 	if passed == 0 || epoch != t.proof.epoch { // a refusal may overtake the answer to an earlier send
 		return
 	}
-	t.ours, t.spreads = client.IsOurs(t.p.client, t.addr), client.TakesSpread(t.p.client, t.addr)
-	t.familiar.Store(t.ours || client.TakesBatches(t.p.client, t.addr, resp))
+	t.ours, t.spreads = t.p.client.IsOurs(t.addr), t.p.client.TakesSpread(t.addr)
+	t.familiar.Store(t.ours || t.p.client.TakesBatches(t.addr, resp))
 	t.proof.passed |= passed
 	if t.ours {
 		return

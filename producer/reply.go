@@ -12,24 +12,21 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// reply carries a consumer's reply to Request.
-type reply struct{ message *message.Received }
-
 // requests holds the pending Request calls by correlation id.
 type requests struct {
 	mu      sync.Mutex
-	waiting map[string]chan reply
+	waiting map[string]chan *message.Received
 }
 
-func (q *requests) add(id string) chan reply {
-	c := make(chan reply, 1)
+func (q *requests) add(id string) chan *message.Received {
+	c := make(chan *message.Received, 1)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting[id] = c
 	return c
 }
 
-func (q *requests) remove(id string) (chan reply, bool) {
+func (q *requests) remove(id string) (chan *message.Received, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c, ok := q.waiting[id]
@@ -81,10 +78,10 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 	return received, errors.Join(err, waitErr)
 }
 
-func (p *Producer) awaitReply(ctx context.Context, topic string, answer <-chan reply) (*message.Received, error) {
+func (p *Producer) awaitReply(ctx context.Context, topic string, answer <-chan *message.Received) (*message.Received, error) {
 	select {
 	case r := <-answer:
-		return r.message, nil
+		return r, nil
 	case <-p.ctx.Done():
 		return nil, ErrClosed
 	case <-ctx.Done():
@@ -107,11 +104,11 @@ func (p *Producer) announce(ctx context.Context, topic string) error {
 	return nil
 }
 
-// TakeReply is for the producer's [Client], which calls it when a reply to [Producer.Request] arrives.
-func (p *Producer) TakeReply(m *message.Received) bool {
+// TakeReply implements client.Producer.
+func (p member) TakeReply(m *message.Received) bool {
 	c, ok := p.requests.remove(m.Property(message.PropertyCorrelationID))
 	if ok {
-		c <- reply{m}
+		c <- m
 	}
 	return ok
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // isNetwork reports whether err means that a broker was unreachable or did not respond.
@@ -22,9 +23,9 @@ func (p *Producer) mayBeStored(addr string, resp *remoting.Command, err error) b
 		if isStored(resp) || strings.HasSuffix(resp.Remark, remoting.UnknownOutcome) {
 			return true
 		}
-		return isVague(resp) && !client.IsOurs(p.client, addr)
+		return isVague(resp) && !p.client.IsOurs(addr)
 	}
-	_, refused := errors.AsType[*BrokerError](err)
+	_, refused := errors.AsType[*network.BrokerError](err)
 	neverLeft := addr == "" || errors.Is(err, ErrConnect) || errors.Is(err, ErrNotSent) || errors.Is(err, ErrTooManyRequests)
 	return !refused && !neverLeft
 }
@@ -127,7 +128,7 @@ func (s *send) leaveFollower(addr string) bool {
 func (s *send) awaitSuccessor(broker string) {
 	ctx, cancel := context.WithTimeout(&s.budget, successorWait)
 	defer cancel()
-	client.AwaitElection(ctx, s.p.client, func() bool { return !s.isMaster(broker, s.deposed) })
+	s.p.client.AwaitElection(ctx, func() bool { return !s.isMaster(broker, s.deposed) })
 	s.deposed = ""
 }
 
@@ -143,7 +144,7 @@ func (s *send) awaitElection(elected func() bool) bool {
 	if s.quick || s.mode == Oneway || r == nil || !client.LacksMaster(r) {
 		return false
 	}
-	return client.AwaitElection(&s.budget, s.p.client, elected)
+	return s.p.client.AwaitElection(&s.budget, elected)
 }
 
 // lookUpContext limits a route lookup after a failure, so that hung name servers leave time for another try.

@@ -21,11 +21,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/mqtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -55,9 +57,9 @@ func serveReal(t *testing.T, secure bool, rules string) *realBroker {
 	t.Helper()
 	const addr = "10.0.0.1:10911"
 	r := &realBroker{net: mqtest.New(t)}
-	var settings remoting.TLSSettings
+	var settings network.TLS
 	if secure {
-		settings = remoting.TLSSettings{Mode: "enforcing"}
+		settings = network.TLS{Mode: "enforcing"}
 		settings.Config, r.tls = certified(t)
 	}
 	names := mqtest.NewNames()
@@ -88,9 +90,9 @@ func serveReal(t *testing.T, secure bool, rules string) *realBroker {
 	return r
 }
 
-func serveNames(t *testing.T, l *testport.Pipe, names *mqtest.Names, settings *remoting.TLSSettings) {
+func serveNames(t *testing.T, l *testport.Pipe, names *mqtest.Names, settings *network.TLS) {
 	t.Helper()
-	config, err := settings.Server(nil)
+	config, err := remoting.ServerTLSOf(settings, nil)
 	require.NoError(t, err)
 	s, err := remoting.NewServer(&remoting.ServerOptions{Handler: names.Handle, TLS: config})
 	require.NoError(t, err)
@@ -125,7 +127,7 @@ func (r *realBroker) options(key string) producer.Options {
 	o := producer.Options{Group: "PG", Retries: -1, AsyncRetries: -1}
 	o.ClientOptions = producer.ClientOptions{NameServers: []string{"ns:9876"}, Dial: r.net.Dial, TLS: r.tls}
 	if name, secret, ok := strings.Cut(key, ":"); ok {
-		o.ClientOptions.Credentials = &producer.Credentials{AccessKey: name, SecretKey: secret}
+		o.ClientOptions.Credentials = &network.Credentials{AccessKey: name, SecretKey: secret}
 	}
 	return o
 }
@@ -145,8 +147,8 @@ func sendAll(t *testing.T, r *realBroker, o producer.Options) {
 	t.Helper()
 	o.Trace = true
 	o.Listener = &listener{
-		execute: func(*message.Message, producer.Result, any) (producer.TransactionState, error) {
-			return producer.Unknown, nil
+		execute: func(_ *message.Message, _ producer.Result, arg any) (producer.TransactionState, error) {
+			return arg.(producer.TransactionState), nil
 		},
 		check: func(*message.Received) (producer.TransactionState, error) { return producer.Commit, nil },
 	}
@@ -162,11 +164,9 @@ func sendAll(t *testing.T, r *realBroker, o producer.Options) {
 	synctest.Wait()
 	_, err = p.SendBatch(t.Context(), []*message.Message{msg("T", "batch1"), msg("T", "batch2")})
 	require.NoError(t, err)
-	_, err = p.SendInTransactionBy(t.Context(), msg("T", "commit"), func(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
-		return producer.Commit, nil
-	}, nil)
+	_, err = p.SendInTransaction(t.Context(), msg("T", "commit"), producer.Commit)
 	require.NoError(t, err)
-	open, err := p.SendInTransaction(t.Context(), msg("T", "checked"), nil)
+	open, err := p.SendInTransaction(t.Context(), msg("T", "checked"), producer.Unknown)
 	require.NoError(t, err)
 	want := []string{"sync", "async", "oneway", "batch1", "batch2", "commit"}
 	synctest.Wait()
@@ -177,16 +177,16 @@ func sendAll(t *testing.T, r *realBroker, o producer.Options) {
 
 	require.NoError(t, p.Shutdown(t.Context()))
 	require.Zero(t, p.Stats().TraceDiscarded)
-	var records []trace.Context
+	var records []trace.Record
 	for _, body := range r.bodies(t, trace.Topic) {
 		for c, err := range trace.Decode([]byte(body)) {
 			require.NoError(t, err)
 			records = append(records, c)
 		}
 	}
-	require.Len(t, trace.NewTimeline(sent.MessageID, records).Sends, 1)
-	ends := trace.NewTimeline(open.MessageID, records).Ends
-	require.True(t, slices.ContainsFunc(ends, func(c trace.Context) bool { return c.Beans[0].FromCheck && c.Beans[0].State == trace.StateCommit }))
+	require.Len(t, traces.NewTimeline(sent.MessageID, records).Sends, 1)
+	ends := traces.NewTimeline(open.MessageID, records).Ends
+	require.True(t, slices.ContainsFunc(ends, func(c trace.Record) bool { return c.FromCheck && c.State == "COMMIT_MESSAGE" }))
 }
 
 func TestEveryModeWorksSigned(t *testing.T) {
@@ -231,7 +231,7 @@ func TestWithoutTheRightsNothingIsStoredAndTheSenderIsTold(t *testing.T) {
 			require.NoError(t, p.Async(t.Context(), msg("T", "x"), into(done)))
 			require.NoError(t, p.Oneway(t.Context(), msg("T", "x"))) // nobody answers it
 			for _, err := range []error{send, batch, transaction, (<-done).err} {
-				refused, ok := errors.AsType[*producer.BrokerError](err)
+				refused, ok := errors.AsType[*network.BrokerError](err)
 				require.True(t, ok, "%q: %v", key, err)
 				require.Equal(t, remoting.SystemError, refused.Code)
 			}

@@ -46,11 +46,6 @@ func abs(n int64) int64 {
 	return max(n, 0)
 }
 
-// ByRandom chooses a random queue.
-func ByRandom(queues []Queue, _ *message.Message, _ any) (Queue, error) {
-	return queues[rand.IntN(len(queues))], nil
-}
-
 // rounds holds the round-robin position of each topic.
 type rounds struct{ table sync.Map } // *atomic.Uint64
 

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // replyType is the MSG_TYPE of a reply.
@@ -65,6 +66,7 @@ type target struct {
 	queue    *Queue
 	selector Selector
 	arg      any
+	inOrder  bool // see [Producer.AsyncInOrder]
 }
 
 // chosenBy returns a target that uses sel. A nil selector fails the send.
@@ -258,7 +260,7 @@ func (s *send) next() (addr string, err error) {
 	}
 	s.short = s.p.short(addr)
 	if s.prepared.batch && !s.short && s.p.opts.Dialect.ClientShortNames {
-		return addr, &BrokerError{
+		return addr, &network.BrokerError{
 			Code: remoting.RequestCodeNotSupported, Remark: "this broker version does not support batches", Addr: addr, Request: remoting.SendBatchMessage,
 		}
 	}
@@ -288,7 +290,7 @@ func (s *send) hook(q Queue, addr string) {
 	}
 	s.hooks = &SendContext{
 		Group: s.p.group, Message: s.msg, Topic: s.prepared.topic, MessageID: s.prepared.id, Body: s.prepared.body,
-		Type: s.prepared.kind, Mode: s.mode, Queue: q, Broker: addr, Began: s.began,
+		kind: s.prepared.kind, Mode: s.mode, Queue: q, Broker: addr, Began: s.began,
 	}
 	s.p.before(s.hooks)
 }
@@ -379,7 +381,7 @@ func (s *send) evaluateTry(addr string, a *answer, took time.Duration) (Result, 
 	if err != nil {
 		if isNetwork(err) {
 			p.trackFailure(s.last, err, took)
-			client.Suspect(p.client, addr)
+			p.client.Suspect(addr)
 		}
 		return Result{}, err, s.brokerMoved(addr, err) || s.mayRepeat(err)
 	}
@@ -390,8 +392,8 @@ func (s *send) evaluateTry(addr string, a *answer, took time.Duration) (Result, 
 			s.undo()
 			return Result{}, nil, true
 		}
-		err := &BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: remoting.SendMessageV2}
-		if client.TrackRole(p.client, addr, resp) {
+		err := &network.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: remoting.SendMessageV2}
+		if p.client.TrackRole(addr, resp) {
 			return Result{}, err, s.leaveFollower(addr)
 		}
 		return Result{}, err, s.mode == Sync && slices.Contains(p.opts.RetryCodes, resp.Code) && s.hasTry()

@@ -10,8 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 )
 
@@ -83,7 +85,7 @@ func TestOtherCodesEndTheSendAtOnce(t *testing.T) {
 			p := w.start(producer.Options{Group: "PG" + itoa(int64(code))})
 			before := len(a.got()) + len(b.got())
 			_, err := p.Send(t.Context(), msg("T", "x"))
-			e, ok := errors.AsType[*producer.BrokerError](err)
+			e, ok := errors.AsType[*network.BrokerError](err)
 			require.True(t, ok)
 			require.Equal(t, code, e.Code)
 			require.Equal(t, "told to by the test", e.Remark)
@@ -217,10 +219,10 @@ func TestTheLinesHaveTheirOwnLimits(t *testing.T) {
 		require.NoError(t, err)
 		_, err = now.Send(t.Context(), msg("T", strings.Repeat("x", 4<<20+1)))
 		require.ErrorIs(t, err, producer.ErrTooLarge)
-		require.Equal(t, 128, old.Client().Options().MaxAsync)
-		require.Equal(t, 256, old.Client().Options().MaxOneway)
-		require.Equal(t, 65_535, now.Client().Options().MaxAsync)
-		require.Equal(t, 65_535, now.Client().Options().MaxOneway)
+		require.Equal(t, 128, (*client.Client)(old.Client()).Options().MaxAsync)
+		require.Equal(t, 256, (*client.Client)(old.Client()).Options().MaxOneway)
+		require.Equal(t, 65_535, (*client.Client)(now.Client()).Options().MaxAsync)
+		require.Equal(t, 65_535, (*client.Client)(now.Client()).Options().MaxOneway)
 	})
 }
 
@@ -250,7 +252,7 @@ func TestABrokerOfTheOldestLineIsSentTheLongForm(t *testing.T) {
 		require.Equal(t, "T", f.Get("topic"))
 		require.Equal(t, "PG", f.Get("producerGroup"))
 		_, err := p.SendBatch(t.Context(), []*message.Message{msg("T", "x")})
-		e, ok := errors.AsType[*producer.BrokerError](err)
+		e, ok := errors.AsType[*network.BrokerError](err)
 		require.True(t, ok)
 		require.Equal(t, remoting.RequestCodeNotSupported, e.Code)
 	})

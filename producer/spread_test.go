@@ -12,8 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 )
@@ -142,7 +144,7 @@ func TestAnotherBrokerAtTheAddressGetsOnlyWhatItKnows(t *testing.T) {
 		replaced.Store(true)
 		j.broker.conn().Close()
 		synctest.Wait()
-		j.Client().Heartbeat(t.Context())
+		(*client.Client)(j.Client()).Heartbeat(t.Context())
 		outcomes := j.spreadOver()
 		for i, o := range outcomes {
 			require.NoError(t, o.err)
@@ -163,7 +165,7 @@ func TestSelectorsShareACopyOfTheQueuesUntilOneChangesIt(t *testing.T) {
 		p, copies := w.start(producer.Options{}), map[*producer.Queue]bool{}
 		for i := range 100 {
 			_, err := p.SendSelect(t.Context(), msg("T", "x"), func(queues []producer.Queue, _ *message.Message, _ any) (producer.Queue, error) {
-				require.True(t, slices.IsSortedFunc(queues, producer.Queue.Compare))
+				require.True(t, slices.IsSortedFunc(queues, route.CompareQueues))
 				copies[&queues[0]] = true
 				if i%20 == 0 {
 					slices.Reverse(queues)

@@ -10,7 +10,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/latency"
+	"github.com/rocketstore/rocketstore/internal/wire/latency"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Stats holds a producer's counters since New.
@@ -34,17 +35,8 @@ type Stats struct {
 	// Connects counts the client instance's connection attempts.
 	Connects int64
 	// Latency holds the durations of acknowledged sends.
-	Latency Latencies
+	Latency network.Latencies
 }
-
-// Latencies is a histogram. Bucket i counts durations from 2^(i-1) up to 2^i microseconds.
-//
-// Its methods:
-//
-//	Bound(i int) time.Duration
-//	Count() (all int64)
-//	Percentile(share float64) time.Duration
-type Latencies = latency.Histogram
 
 // The kinds by which errors are counted.
 const (
@@ -106,7 +98,7 @@ func kindOf(err error) int {
 	case errors.Is(err, ErrNoRoute) || errors.Is(err, ErrNoNameServer):
 		return kindRoute
 	}
-	if _, ok := errors.AsType[*BrokerError](err); ok {
+	if _, ok := errors.AsType[*network.BrokerError](err); ok {
 		return kindBroker
 	}
 	return kindOther
@@ -126,8 +118,8 @@ func (p *Producer) Stats() Stats {
 		s.Errors[name] = p.stats.errors[i].Load()
 	}
 	s.Latency = p.stats.latency.Load()
-	if d, ok := p.tracer.(interface{ Discarded() int64 }); ok {
-		s.TraceDiscarded = d.Discarded()
+	if d, ok := p.tracer.(*dispatcher); ok {
+		s.TraceDiscarded = d.discarded.Load()
 	}
 	return s
 }

@@ -3,10 +3,10 @@ package producer_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,14 +14,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/trace"
 )
 
 // traced returns the trace messages that a broker received, and their contexts.
-func traced(t testing.TB, b *fakeBroker, topic string) (reqs []*remoting.Command, list []trace.Context) {
+func traced(t testing.TB, b *fakeBroker, topic string) (reqs []*remoting.Command, list []trace.Record) {
 	t.Helper()
 	for _, req := range b.got() {
 		if req.Fields.Get("b") != topic {
@@ -68,9 +70,9 @@ func TestATracedSendLeavesARecord(t *testing.T) {
 		time.Sleep(600 * time.Millisecond)
 		reqs, list := traced(t, a, trace.Topic)
 		require.Len(t, reqs, 1)
-		require.Equal(t, []trace.Context{{
+		require.Equal(t, []trace.Record{{
 			Kind: trace.Pub, Time: began, Region: "DefaultRegion", Group: "PG", Success: true,
-			Beans: []trace.Bean{{Topic: "T", MessageID: r.MessageID, OffsetID: r.OffsetID, Tags: "A", Keys: "k1 k2", StoreHost: a.addr, BodyLength: 4}},
+			Topic: "T", MessageID: r.MessageID, OffsetID: r.OffsetID, Tags: "A", Keys: "k1 k2", StoreHost: a.addr, BodyLength: 4,
 		}}, list)
 		require.ElementsMatch(t, []string{r.MessageID, "k1", "k2"}, strings.Fields(properties(reqs[0])["KEYS"]))
 		require.Regexp(t, `^_INNER_TRACE_PRODUCER-PG-PRODUCE-\d+$`, reqs[0].Fields.Get("a"))
@@ -101,35 +103,29 @@ func TestWithoutTraceNothingOfItIsThere(t *testing.T) {
 	})
 }
 
-// fieldHook adds a field to every request.
-type fieldHook struct{}
-
-func (fieldHook) BeforeRequest(_ string, req *remoting.Command)  { req.Fields.Set("hook", "x") }
-func (fieldHook) AfterResponse(_ string, _, _ *remoting.Command) {}
-func (d *double) Start(context.Context) error                    { d.starts++; return d.fail }
-func (d *double) Flush(context.Context)                          {}
-func (d *double) Shutdown(context.Context) error                 { d.ends++; return nil }
-func (d *double) Append(c *trace.Context) bool {
+func (d *double) Start(context.Context) error    { d.starts++; return d.fail }
+func (d *double) Shutdown(context.Context) error { d.ends++; return nil }
+func (d *double) Append(records ...trace.Record) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.list = append(d.list, c)
+	d.list = append(d.list, records...)
 	return true
 }
 
 // double is a fake dispatcher.
 type double struct {
 	mu           sync.Mutex
-	list         []*trace.Context
+	list         []trace.Record
 	starts, ends int
 	fail         error
 }
 
-func TestACustomTopicAndTheHooksReachTheTracesOwnProducer(t *testing.T) {
+func TestACustomTopicAndTheCredentialsReachTheTracesOwnProducer(t *testing.T) {
 	for name, o := range map[string]producer.Options{
 		"group":                    {},
 		"trace":                    {Trace: true},
 		"trace and topic":          {Trace: true, TraceTopic: "mine"},
-		"trace and topic and hook": {Trace: true, TraceTopic: "mine", ClientOptions: producer.ClientOptions{Hooks: []producer.RPCHook{fieldHook{}}}},
+		"trace and topic and keys": {Trace: true, TraceTopic: "mine", ClientOptions: producer.ClientOptions{Credentials: &network.Credentials{AccessKey: "x"}}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, a := tracedWorld(t)
@@ -149,8 +145,8 @@ func TestACustomTopicAndTheHooksReachTheTracesOwnProducer(t *testing.T) {
 			default:
 				require.Empty(t, standard, name)
 				require.Len(t, custom, 1, name)
-				if o.ClientOptions.Hooks != nil {
-					require.Equal(t, "x", custom[0].Fields.Get("hook"))
+				if o.ClientOptions.Credentials != nil {
+					require.Equal(t, "x", custom[0].Fields.Get("AccessKey"))
 				}
 			}
 		})
@@ -196,20 +192,20 @@ func TestTheRecordsFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		d := &double{}
-		p := w.start(producer.Options{Trace: true, Dispatcher: d, TraceErrors: true})
-		last := func() *trace.Context { return d.list[len(d.list)-1] }
+		p := w.start(producer.Options{Trace: true, Dispatcher: d, TraceErrors: true, Listener: byArg{}})
+		last := func() trace.Record { return d.list[len(d.list)-1] }
 		long := strings.Repeat("x", 5000)
 		_, err := p.Send(t.Context(), msg("T", long))
 		require.NoError(t, err)
-		require.Less(t, last().Beans[0].BodyLength, 1000) // as it was sent
+		require.Less(t, last().BodyLength, 1000) // as it was sent
 		_, err = p.Send(t.Context(), msg("T", long[:100]))
 		require.NoError(t, err)
-		require.Equal(t, 100, last().Beans[0].BodyLength)
+		require.Equal(t, 100, last().BodyLength)
 		delayed := msg("T", "x")
 		delayed.SetDelayLevel(1)
 		_, err = p.Send(t.Context(), delayed)
 		require.NoError(t, err)
-		require.Equal(t, trace.Delay, last().Beans[0].Type)
+		require.Equal(t, traces.Delay, last().Type)
 		a.answers(func(req *remoting.Command) *remoting.Command {
 			if !isSend(req.Code) {
 				return nil
@@ -220,26 +216,24 @@ func TestTheRecordsFields(t *testing.T) {
 		r, err := p.SendBatch(t.Context(), []*message.Message{msg("T", "1"), msg("T", "2")})
 		require.ErrorIs(t, err, producer.ErrUnconfirmed)
 		c := last()
-		require.Len(t, c.Beans, 1)
-		require.Equal(t, r.MessageID, c.Beans[0].MessageID)
-		require.Contains(t, c.Beans[0].MessageID, ",")
+		require.Equal(t, r.MessageID, c.MessageID)
+		require.Contains(t, c.MessageID, ",")
 		require.EqualValues(t, 31, c.Cost)
-		require.Equal(t, c.Time+15, c.Beans[0].StoreTime)
 		require.False(t, c.Success)
 		a.refuses(remoting.MessageIllegal)
 		_, err = p.Send(t.Context(), msg("T", "x"))
 		require.Error(t, err)
 		require.False(t, last().Success)
 		a.answers(nil)
-		_, err = p.SendInTransactionBy(t.Context(), msg("T", "x"), func(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
-			require.Equal(t, trace.Half, last().Beans[0].Type)
-			return producer.Commit, nil
-		}, nil)
+		_, err = p.SendInTransaction(t.Context(), msg("T", "x"), func() producer.TransactionState {
+			require.Equal(t, traces.Half, last().Type)
+			return producer.Commit
+		})
 		require.NoError(t, err)
 		end := last()
 		require.Equal(t, trace.EndTransaction, end.Kind)
-		require.Equal(t, trace.Commit, end.Beans[0].Type)
-		require.Equal(t, "COMMIT_MESSAGE", end.Beans[0].State)
+		require.Equal(t, traces.Commit, end.Type)
+		require.Equal(t, "COMMIT_MESSAGE", end.State)
 		require.Equal(t, "DefaultRegion", end.Region)
 	})
 }
@@ -255,33 +249,33 @@ func TestATraceThatCannotBeSetUpLeavesTheProducer(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 1, strings.Count(log.String(), "cannot start"))
 		require.Len(t, a.got(), 1)
-		_, err = producer.NewAsyncDispatcher("PG", producer.TraceOptions{})
+		_, err = producer.NewDispatcher(&producer.Options{Group: "PG"})
 		require.ErrorIs(t, err, producer.ErrOptions)
 	})
 }
 
-// dispatcher creates an AsyncDispatcher.
-func (w *world) dispatcher(o producer.TraceOptions) *producer.AsyncDispatcher {
+// linger is how long a dispatcher waits for further records.
+const linger = 500 * time.Millisecond
+
+// dispatcher creates the dispatcher for a trace topic.
+func (w *world) dispatcher(topic string) *producer.Dispatcher {
 	w.t.Helper()
-	o.ClientOptions = &producer.ClientOptions{NameServers: []string{"ns:9876"}, Dial: w.net.Dial}
-	d, err := producer.NewAsyncDispatcher("PG", o)
-	require.NoError(w.t, err)
-	w.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_ = d.Shutdown(ctx) // tests that check the error call Shutdown themselves
+	d, err := producer.NewDispatcher(&producer.Options{
+		Group: "PG", NameServers: []string{"ns:9876"}, ClientOptions: producer.ClientOptions{Dial: w.net.Dial}, TraceTopic: topic,
 	})
-	return d
+	require.NoError(w.t, err)
+	w.t.Cleanup(func() { require.NoError(w.t, d.Shutdown(context.Background())) })
+	return d.(*producer.Dispatcher)
 }
 
-func traceOf(topic, id string) *trace.Context {
-	return &trace.Context{Kind: trace.Pub, Beans: []trace.Bean{{Topic: topic, MessageID: id}}}
+func traceOf(topic, id string) trace.Record {
+	return trace.Record{Kind: trace.Pub, Topic: topic, MessageID: id}
 }
 
-func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) {
+func TestRecordsAreGatheredBySizeCountTopicAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
-		d := w.dispatcher(producer.TraceOptions{})
+		d := w.dispatcher("")
 		require.True(t, d.Append(traceOf("T", "early"))) // before the start: kept
 		require.NoError(t, d.Start(t.Context()))
 		require.NoError(t, d.Start(t.Context()))
@@ -294,18 +288,18 @@ func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) {
 		}
 		synctest.Wait()
 		require.Len(t, a.got(), 3) // two full hundreds leave at once
-		d.Flush(t.Context())
+		time.Sleep(linger + time.Millisecond)
 		require.Len(t, a.got(), 4)
 		require.True(t, d.Append(traceOf("T", "x")))
 		require.True(t, d.Append(traceOf("U", "x")))
-		d.Flush(t.Context())
+		time.Sleep(linger + time.Millisecond)
 		require.Len(t, a.got(), 6) // one for each topic
 		big := strings.Repeat("k", 50_000)
 		for range 5 {
 			require.True(t, d.Append(traceOf("T", big)))
 		}
 		require.True(t, d.Append(traceOf("T", strings.Repeat("k", 118_000)))) // larger than a trace message
-		d.Flush(t.Context())
+		time.Sleep(linger + time.Millisecond)
 		reqs, list := traced(t, a, trace.Topic)
 		for _, req := range reqs {
 			body, err := client.Decompress(req.Body, flagsOf(t, req), 1<<20)
@@ -325,7 +319,7 @@ func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) {
 func TestAFullQueueDiscardsAtOnceAndCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := tracedWorld(t)
-		d := w.dispatcher(producer.TraceOptions{}) // not started, so the queue fills
+		d := w.dispatcher("") // not started, so the queue fills
 		began := time.Now()
 		for range 1024 {
 			require.True(t, d.Append(traceOf("T", "x")))
@@ -338,62 +332,7 @@ func TestAFullQueueDiscardsAtOnceAndCounts(t *testing.T) {
 	})
 }
 
-// gate is an RPC hook that holds sends up while it is shut.
-type gate struct {
-	mu   sync.Mutex
-	shut chan struct{}
-	held atomic.Int32 // sends that have found it shut
-}
-
-func (g *gate) set(c chan struct{}) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.shut = c
-}
-
-func (g *gate) BeforeRequest(_ string, req *remoting.Command) {
-	g.mu.Lock()
-	c := g.shut
-	g.mu.Unlock()
-	if c != nil && isSend(req.Code) {
-		g.held.Add(1)
-		<-c
-	}
-}
-
-func (g *gate) AfterResponse(string, *remoting.Command, *remoting.Command) {}
-
-func TestAFullPoolDiscardsAndTheWorkerLivesOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, a := tracedWorld(t)
-		g := &gate{}
-		o := producer.TraceOptions{BatchSize: 1, PoolQueue: 2, Workers: 1, MaxWorkers: 2}
-		o.ClientOptions = &producer.ClientOptions{NameServers: []string{"ns:9876"}, Dial: w.net.Dial, Hooks: []producer.RPCHook{g}}
-		d, err := producer.NewAsyncDispatcher("PG", o)
-		require.NoError(t, err)
-		require.NoError(t, d.Start(t.Context()))
-		require.True(t, d.Append(traceOf("T", "x")))
-		synctest.Wait()
-		require.Len(t, a.got(), 1)
-		hold := make(chan struct{})
-		g.set(hold)
-		for range 10 { // one runs, two wait, a second one runs; for the rest there is no room
-			require.True(t, d.Append(traceOf("T", "x")))
-			synctest.Wait()
-		}
-		require.EqualValues(t, 6, d.Discarded())
-		g.set(nil)
-		close(hold)
-		synctest.Wait()
-		require.True(t, d.Append(traceOf("T", "x")))
-		synctest.Wait()
-		require.Len(t, a.got(), 6)
-		require.EqualValues(t, 6, d.Discarded())
-		require.NoError(t, d.Shutdown(t.Context()))
-	})
-}
-
-func TestAFlushWaitsNoLongerThanItMay(t *testing.T) {
+func TestASilentBrokerHoldsUpNoTraceMessageAndAShutdownOnlyFiveSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		hold := make(chan struct{})
@@ -403,15 +342,15 @@ func TestAFlushWaitsNoLongerThanItMay(t *testing.T) {
 			}
 			return nil
 		})
-		d := w.dispatcher(producer.TraceOptions{BatchSize: 1, SendTimeout: time.Hour})
+		d := w.dispatcher("")
 		require.NoError(t, d.Start(t.Context()))
-		for range 100 { // the trace messages wait for answers; the workers do not
-			require.True(t, d.Append(traceOf("T", "x")))
-			synctest.Wait()
+		for i := range 100 { // each topic has its own trace message
+			require.True(t, d.Append(traceOf(fmt.Sprint("T", i), "x")))
 		}
 		began := time.Now()
-		d.Flush(t.Context())
-		require.Equal(t, 500*time.Millisecond, time.Since(began))
+		require.NoError(t, d.Shutdown(t.Context()))
+		require.Equal(t, 5*time.Second, time.Since(began))
+		require.EqualValues(t, 100, d.Discarded())
 		close(hold)
 		synctest.Wait()
 		_, list := traced(t, a, trace.Topic)
@@ -419,7 +358,7 @@ func TestAFlushWaitsNoLongerThanItMay(t *testing.T) {
 
 		w.net.Kill("ns:9876")
 		w.net.Silence("ns:9876", true)
-		lost := w.dispatcher(producer.TraceOptions{BatchSize: 1, Topic: "unknown"})
+		lost := w.dispatcher("unknown")
 		require.NoError(t, lost.Start(t.Context()))
 		require.True(t, lost.Append(traceOf("T", "x")))
 		time.Sleep(time.Minute)
@@ -431,7 +370,7 @@ func TestAFlushWaitsNoLongerThanItMay(t *testing.T) {
 func TestTracingUnderManySendersLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
-		p := w.start(producer.Options{Trace: true, TraceOptions: producer.TraceOptions{Linger: 5 * time.Millisecond}})
+		p := w.start(producer.Options{Trace: true})
 		var all sync.WaitGroup
 		for range 64 {
 			all.Go(func() {
@@ -453,16 +392,4 @@ func TestTracingUnderManySendersLosesNothing(t *testing.T) {
 		require.EqualValues(t, 640, int64(len(list))+p.Stats().TraceDiscarded)
 		require.Zero(t, p.Stats().TraceDiscarded)
 	})
-}
-
-func TestTheTracingHookMindsNoMissingThings(t *testing.T) {
-	hook := producer.TracingHook(&double{})
-	require.NoError(t, hook.BeforeSend(nil))
-	require.NoError(t, hook.AfterSend(nil))
-	c := &producer.SendContext{Topic: "T"}
-	require.NoError(t, hook.AfterSend(c))
-	require.NoError(t, hook.BeforeSend(c))
-	require.Zero(t, c.Trace.Beans[0].BodyLength)
-	require.NoError(t, hook.AfterSend(c))
-	require.Equal(t, "trace", hook.Name())
 }

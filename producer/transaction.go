@@ -28,11 +28,11 @@ const (
 func (s TransactionState) String() string {
 	switch s {
 	case Commit:
-		return trace.StateCommit
+		return "COMMIT_MESSAGE"
 	case Rollback:
-		return trace.StateRollback
+		return "ROLLBACK_MESSAGE"
 	}
-	return trace.StateUnknown
+	return "UNKNOW"
 }
 
 // TransactionListener decides transactions. An error, a panic or an invalid state counts as [Unknown]. The error text is
@@ -44,9 +44,6 @@ type TransactionListener interface {
 	// the check while the outcome is Unknown.
 	Check(ctx context.Context, m *message.Received) (TransactionState, error)
 }
-
-// Executor runs a local transaction, as [TransactionListener.Execute] does.
-type Executor func(ctx context.Context, m *message.Message, result Result, arg any) (TransactionState, error)
 
 // TransactionResult describes a transactional send.
 type TransactionResult struct {
@@ -67,19 +64,6 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *message.Message, ar
 	if p.opts.Listener == nil {
 		return TransactionResult{}, ErrNoListener
 	}
-	return p.transact(ctx, m, p.opts.Listener.Execute, arg)
-}
-
-// SendInTransactionBy is like SendInTransaction, but runs execute as the local transaction. Checks still go to
-// Options.Listener. Without a listener they return [Unknown].
-func (p *Producer) SendInTransactionBy(ctx context.Context, m *message.Message, execute Executor, arg any) (TransactionResult, error) {
-	if execute == nil {
-		return TransactionResult{}, ErrNoListener
-	}
-	return p.transact(ctx, m, execute, arg)
-}
-
-func (p *Producer) transact(ctx context.Context, m *message.Message, execute Executor, arg any) (TransactionResult, error) {
 	r, err := p.prepare(m, message.FlagPrepared, message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, p.group)
 	if err != nil {
 		return TransactionResult{}, err
@@ -98,7 +82,7 @@ func (p *Producer) transact(ctx context.Context, m *message.Message, execute Exe
 		t.State = Rollback
 		err = fmt.Errorf("%w; the transaction is rolled back, and its local part has not run", err)
 	} else {
-		t.State, t.Err = p.callListener(func() (TransactionState, error) { return execute(ctx, m, t.Result, arg) })
+		t.State, t.Err = p.callListener(func() (TransactionState, error) { return p.opts.Listener.Execute(ctx, m, t.Result, arg) })
 	}
 	if err := p.endTransaction(ctx, m, r, &t); err != nil {
 		p.opts.Logger.Warn("transaction outcome not sent", "id", t.MessageID, "state", t.State, "err", err) // the broker checks later
@@ -147,15 +131,14 @@ func (p *Producer) endTransaction(ctx context.Context, m *message.Message, r *pr
 	if t.Err != nil {
 		req.Remark = "executeLocalTransactionBranch exception: " + t.Err.Error()
 	}
-	p.traceEnd(endContext{m, r.topic, t.MessageID, addr, t.TransactionID, t.State, false})
+	p.traceEnd(m, t.State, trace.Record{Topic: r.topic, MessageID: t.MessageID, StoreHost: addr, TransactionID: t.TransactionID})
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.opts.SendTimeout) // even if the caller has cancelled
 	defer cancel()
 	return p.client.Oneway(ctx, addr, req)
 }
 
-// CheckTransaction is for the producer's [Client], which calls it when a broker asks about a transaction. It queues a call to the
-// listener's Check method.
-func (p *Producer) CheckTransaction(addr string, req *remoting.Command, m *message.Received) {
+// CheckTransaction implements client.Producer. It queues a call to the listener's Check method.
+func (p member) CheckTransaction(addr string, req *remoting.Command, m *message.Received) {
 	p.stats.checks.Add(1)
 	work := func() {
 		if p.state.Load() == running {
@@ -197,7 +180,9 @@ func (p *Producer) answerCheck(addr string, req *remoting.Command, m *message.Re
 	if err != nil {
 		answer.Remark = "checkLocalTransactionState Exception: " + err.Error()
 	}
-	p.traceEnd(endContext{&m.Message, m.Topic, m.ID(), addr, req.Fields.Get("transactionId"), state, true})
+	p.traceEnd(&m.Message, state, trace.Record{
+		Topic: m.Topic, MessageID: m.ID(), StoreHost: addr, TransactionID: req.Fields.Get("transactionId"), FromCheck: true,
+	})
 	ctx, cancel := context.WithTimeout(p.ctx, 3*time.Second)
 	defer cancel()
 	if err := p.client.Oneway(ctx, addr, answer); err != nil {

@@ -98,15 +98,14 @@ func TestAMessageThatMayNotSurviveIsRolledBack(t *testing.T) {
 		p := w.start(producer.Options{})
 		_, err := p.SendInTransaction(t.Context(), msg("T", "x"), nil)
 		require.ErrorIs(t, err, producer.ErrNoListener)
-		_, err = p.SendInTransactionBy(t.Context(), msg("T", "x"), nil, nil)
-		require.ErrorIs(t, err, producer.ErrNoListener)
 		require.Empty(t, a.got())
+		p = w.start(producer.Options{Listener: byArg{}})
 		ran := false
-		execute := func(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
+		execute := func() producer.TransactionState {
 			ran = true
-			return producer.Commit, nil
+			return producer.Commit
 		}
-		r, err := p.SendInTransactionBy(t.Context(), msg("T", "x"), execute, nil)
+		r, err := p.SendInTransaction(t.Context(), msg("T", "x"), execute)
 		require.ErrorIs(t, err, producer.ErrUnconfirmed)
 		require.ErrorContains(t, err, "the transaction is rolled back")
 		require.Equal(t, producer.Rollback, r.State)
@@ -114,17 +113,17 @@ func TestAMessageThatMayNotSurviveIsRolledBack(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, "12", a.got(remoting.EndTransaction)[0].Fields.Get("commitOrRollback"))
 		a.refuses(remoting.MessageIllegal)
-		_, err = p.SendInTransactionBy(t.Context(), msg("T", "x"), execute, nil)
+		_, err = p.SendInTransaction(t.Context(), msg("T", "x"), execute)
 		require.Error(t, err)
-		_, err = p.SendInTransactionBy(t.Context(), msg("T", ""), execute, nil)
+		_, err = p.SendInTransaction(t.Context(), msg("T", ""), execute)
 		require.ErrorIs(t, err, producer.ErrInvalidMessage)
 		require.False(t, ran)
 		a.answers(nil)
-		execute = func(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
+		execute = func() producer.TransactionState {
 			w.net.Kill(a.addr)
-			return producer.Commit, nil
+			return producer.Commit
 		}
-		r, err = p.SendInTransactionBy(t.Context(), msg("T", "x"), execute, nil)
+		r, err = p.SendInTransaction(t.Context(), msg("T", "x"), execute)
 		require.NoError(t, err) // the end is lost; a check will ask
 		require.Equal(t, producer.Commit, r.State)
 		require.Equal(t, "COMMIT_MESSAGE ROLLBACK_MESSAGE UNKNOW", producer.Commit.String()+" "+producer.Rollback.String()+" "+producer.Unknown.String())
@@ -304,3 +303,16 @@ func TestARequestGetsItsReply(t *testing.T) {
 		require.Equal(t, map[string]string{"MSG_TYPE": "reply", "CORRELATION_ID": "1", "REPLY_TO_CLIENT": "id", "TTL": "3000"}, got)
 	})
 }
+
+// byArg is a listener whose local transaction is the arg of the send.
+type byArg struct{}
+
+func (byArg) Execute(_ context.Context, _ *message.Message, _ producer.Result, arg any) (producer.TransactionState, error) {
+	return arg.(func() producer.TransactionState)(), nil
+}
+
+func (byArg) Check(context.Context, *message.Received) (producer.TransactionState, error) {
+	return producer.Unknown, nil
+}
+
+func commits() producer.TransactionState { return producer.Commit }

@@ -1,7 +1,6 @@
 package producer_test
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 
@@ -27,7 +26,7 @@ func TestEachWayToSendReturnsAnUnconfirmedResultWithAnError(t *testing.T) {
 		w, ctx := newWorld(t), t.Context()
 		a, b := w.broker("a"), w.broker("b")
 		w.topic("T", 1, a, b)
-		p := w.start(producer.Options{RetrySameQueue: true})
+		p := w.start(producer.Options{RetrySameQueue: true, Listener: byArg{}})
 		m, q, done := msg("T", "x"), producer.Queue{Topic: "T", BrokerName: "a"}, make(chan outcome, 1)
 		batch := []*message.Message{m, m}
 		await := func(err error) (producer.Result, error) {
@@ -36,21 +35,20 @@ func TestEachWayToSendReturnsAnUnconfirmedResultWithAnError(t *testing.T) {
 			return o.result, o.err
 		}
 		ways := map[string]func() (producer.Result, error){
-			"Send":        func() (producer.Result, error) { return p.Send(ctx, m) },
-			"SendTo":      func() (producer.Result, error) { return p.SendTo(ctx, m, q) },
-			"SendSelect":  func() (producer.Result, error) { return p.SendSelect(ctx, m, producer.ByRandom, nil) },
-			"SendBatch":   func() (producer.Result, error) { return p.SendBatch(ctx, batch) },
-			"SendBatchTo": func() (producer.Result, error) { return p.SendBatchTo(ctx, batch, q) },
-			"Async":       func() (producer.Result, error) { return await(p.Async(ctx, m, into(done))) },
-			"AsyncTo":     func() (producer.Result, error) { return await(p.AsyncTo(ctx, m, q, into(done))) },
+			"Send":         func() (producer.Result, error) { return p.Send(ctx, m) },
+			"SendTo":       func() (producer.Result, error) { return p.SendTo(ctx, m, q) },
+			"SendSelect":   func() (producer.Result, error) { return p.SendSelect(ctx, m, producer.ByKey, nil) },
+			"SendBatch":    func() (producer.Result, error) { return p.SendBatch(ctx, batch) },
+			"SendBatchTo":  func() (producer.Result, error) { return p.SendBatchTo(ctx, batch, q) },
+			"Async":        func() (producer.Result, error) { return await(p.Async(ctx, m, into(done))) },
+			"AsyncTo":      func() (producer.Result, error) { return await(p.AsyncTo(ctx, m, q, into(done))) },
+			"AsyncInOrder": func() (producer.Result, error) { return await(p.AsyncInOrder(ctx, m, given, q, into(done))) },
 			"AsyncSelect": func() (producer.Result, error) {
-				return await(p.AsyncSelect(ctx, m, producer.ByRandom, nil, into(done)))
+				return await(p.AsyncSelect(ctx, m, producer.ByKey, nil, into(done)))
 			},
 			"AsyncBatch": func() (producer.Result, error) { return await(p.AsyncBatch(ctx, batch, into(done))) },
-			"SendInTransactionBy": func() (producer.Result, error) {
-				r, err := p.SendInTransactionBy(ctx, m, func(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
-					return producer.Commit, nil
-				}, nil)
+			"SendInTransaction": func() (producer.Result, error) {
+				r, err := p.SendInTransaction(ctx, m, commits)
 				return r.Result, err
 			},
 		}
@@ -97,7 +95,7 @@ func TestAnUnconfirmedRequestStillGetsItsReply(t *testing.T) {
 				return nil
 			}
 			want.Properties = message.Properties(req.Fields.Get("i"))
-			p.TakeReply(want)
+			producer.TakeReply(p, want)
 			return a.ok(req, remoting.SlaveNotAvailable)
 		})
 		got, err := p.Request(t.Context(), msg("T", "answered"))

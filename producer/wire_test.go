@@ -1,7 +1,6 @@
 package producer_test
 
 import (
-	"context"
 	"encoding/hex"
 	"encoding/json"
 	"os"
@@ -132,12 +131,10 @@ func TestRequestsAreThoseOfTheRealClient(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, shape(t, want), shape(t, latest(remoting.SendBatchMessage)))
 
-		tx := w.start(producer.Options{Group: "PG_TX"})
+		tx := w.start(producer.Options{Group: "PG_TX", Listener: byArg{}})
 		want = captured(t, "java497_transaction.json", remoting.SendMessageV2)[0]
 		m := replay(t, want, want.Body, message.Properties(want.Fields.Get("i")), message.PropertyTransactionPrepared, message.PropertyProducerGroup)
-		_, err = tx.SendInTransactionBy(t.Context(), m, func(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
-			return producer.Commit, nil
-		}, nil)
+		_, err = tx.SendInTransaction(t.Context(), m, commits)
 		require.NoError(t, err)
 		require.Equal(t, shape(t, want), shape(t, latest(remoting.SendMessageV2)))
 		require.Equal(t, shape(t, captured(t, "java497_transaction.json", remoting.EndTransaction)[0]), shape(t, latest(remoting.EndTransaction)))
@@ -175,7 +172,7 @@ func TestRequestsAreThoseOfTheNewestClient(t *testing.T) {
 		w := newWorld(t)
 		b := w.broker("broker-a")
 		w.topic("Topic5", 4, b)
-		p := w.start(producer.Options{Group: "PG_5", Dialect: dialect.V53()})
+		p := w.start(producer.Options{Group: "PG_5", Listener: byArg{}, Dialect: dialect.V53()})
 		latest := func(code int32) *remoting.Command {
 			synctest.Wait()
 			all := b.got(code)
@@ -186,9 +183,7 @@ func TestRequestsAreThoseOfTheNewestClient(t *testing.T) {
 			m := replay(t, want, want.Body, text, message.PropertyTransactionPrepared, message.PropertyProducerGroup)
 			var err error
 			if _, half := text.Get(message.PropertyTransactionPrepared); half {
-				_, err = p.SendInTransactionBy(t.Context(), m, func(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
-					return producer.Commit, nil
-				}, nil)
+				_, err = p.SendInTransaction(t.Context(), m, commits)
 			} else {
 				_, err = p.Send(t.Context(), m)
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -32,7 +33,7 @@ import (
 //	AccessKey, SecretKey string
 //	// SecurityToken is sent and signed if it is not empty.
 //	SecurityToken string
-type Credentials = remoting.Credentials
+type Credentials = network.Credentials
 
 // CertificateFiles names the PEM files from which a TLS configuration is built.
 //
@@ -68,7 +69,7 @@ type CertificateFiles = remoting.CertificateFiles
 //	// TLSDir holds the PEM files ca.crt, tls.crt and tls.key. Every certificate that ca.crt has signed is admitted.
 //	// The last two files are read again after a change. Setting: haTLSDir.
 //	TLSDir string
-type Protection = protect.Files
+type Protection = network.Protection
 
 // Copy keeps a store directory equal to that of a running broker. Master and Dir are required. Do not change the fields
 // during [Copy.Run].

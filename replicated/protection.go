@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Protection names the credentials of a group. Set SecretFile to a file with at least 32 random characters, or TLSDir to
@@ -32,7 +33,7 @@ import (
 //	// TLSDir holds the PEM files ca.crt, tls.crt and tls.key. Every certificate that ca.crt has signed is admitted.
 //	// The last two files are read again after a change. Setting: haTLSDir.
 //	TLSDir string
-type Protection = protect.Files
+type Protection = network.Protection
 
 // ProtectionState is how a member treats callers without credentials.
 type ProtectionState string

@@ -25,6 +25,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
 
@@ -149,7 +150,7 @@ func startCountingBroker(t *testing.T, syncs *atomic.Int64) (namesrv string) {
 	store := rocketstore.Options{FS: disk, SegmentSize: 1 << 20, QueueSegmentSize: 60000, IndexSlots: 100, IndexEntries: 4000, HoldDelayed: true}
 	mq := rocketstoretest.StartWith(t, &rocketstoretest.Options{Topics: []string{"T"}, Broker: broker.Options{Store: store}})
 	mustWork(t, "send", "-n", mq.NameServerAddr(), "-t", "T", "--timeout", "1m", "creates the files")
-	c, err := client.New(&client.Options{NameServers: mq.NameServers()})
+	c, err := client.New(&network.ClientOptions{NameServers: mq.NameServers()})
 	require.NoError(t, err)
 	defer c.Close()
 	create := remoting.NewRequest(remoting.CreateSubscriptionGroup)

@@ -1,15 +1,11 @@
 package trace
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"strconv"
 	"strings"
 )
-
-// ErrRecord means that a trace record cannot be read.
-var ErrRecord = errors.New("bad trace record")
 
 const (
 	fieldEnd  = 0x01
@@ -17,52 +13,43 @@ const (
 	null      = "null"
 )
 
-// AppendTo appends the context's records: one for each bean.
-func (c *Context) AppendTo(b []byte) []byte {
-	for i := range c.Beans {
-		w := writer{b}
-		w.b = append(w.b, c.Kind.String()...)
-		bean := &c.Beans[i]
-		switch c.Kind {
-		case Pub:
-			c.pub(&w, bean)
-		case SubBefore:
-			w.int(c.Time)
-			w.text(c.Region, c.Group, c.RequestID, bean.MessageID)
-			w.int(int64(bean.RetryTimes))
-			w.text(bean.Keys)
-		case SubAfter:
-			w.text(c.RequestID, bean.MessageID)
-			w.int(c.Cost)
-			w.bool(c.Success)
-			w.text(bean.Keys)
-			w.int(int64(c.Code))
-			w.int(c.Time)
-			w.text(c.Group)
-		case EndTransaction:
-			w.int(c.Time)
-			w.text(c.Region, c.Group, bean.Topic, bean.MessageID, bean.Tags, bean.Keys, bean.StoreHost)
-			w.int(int64(bean.Type))
-			w.text(bean.TransactionID, bean.State)
-			w.bool(bean.FromCheck)
-		case Recall:
-			w.int(c.Time)
-			w.text(c.Region, c.Group, bean.Topic, bean.MessageID)
-			w.bool(c.Success)
-		}
-		b = append(w.b, recordEnd)
+// AppendTo appends the record's text.
+func (r *Record) AppendTo(b []byte) []byte {
+	w := writer{append(b, r.Kind.String()...)}
+	switch r.Kind {
+	case Pub:
+		w.int(r.Time)
+		w.text(r.Region, r.Group, r.Topic, r.MessageID, r.Tags, r.Keys, r.StoreHost)
+		w.int(int64(r.BodyLength))
+		w.int(r.Cost)
+		w.int(int64(r.Type))
+		w.text(r.OffsetID)
+		w.bool(r.Success)
+	case SubBefore:
+		w.int(r.Time)
+		w.text(r.Region, r.Group, r.RequestID, r.MessageID)
+		w.int(int64(r.RetryTimes))
+		w.text(r.Keys)
+	case SubAfter:
+		w.text(r.RequestID, r.MessageID)
+		w.int(r.Cost)
+		w.bool(r.Success)
+		w.text(r.Keys)
+		w.int(int64(r.Code))
+		w.int(r.Time)
+		w.text(r.Group)
+	case EndTransaction:
+		w.int(r.Time)
+		w.text(r.Region, r.Group, r.Topic, r.MessageID, r.Tags, r.Keys, r.StoreHost)
+		w.int(int64(r.Type))
+		w.text(r.TransactionID, r.State)
+		w.bool(r.FromCheck)
+	case Recall:
+		w.int(r.Time)
+		w.text(r.Region, r.Group, r.Topic, r.MessageID)
+		w.bool(r.Success)
 	}
-	return b
-}
-
-func (c *Context) pub(w *writer, bean *Bean) {
-	w.int(c.Time)
-	w.text(c.Region, c.Group, bean.Topic, bean.MessageID, bean.Tags, bean.Keys, bean.StoreHost)
-	w.int(int64(bean.BodyLength))
-	w.int(c.Cost)
-	w.int(int64(bean.Type))
-	w.text(bean.OffsetID)
-	w.bool(c.Success)
+	return append(w.b, recordEnd)
 }
 
 // writer appends fields. Each field follows a 0x01.
@@ -85,22 +72,21 @@ func (w *writer) text(fields ...string) {
 func (w *writer) int(n int64) { w.b = strconv.AppendInt(append(w.b, fieldEnd), n, 10) }
 func (w *writer) bool(v bool) { w.b = strconv.AppendBool(append(w.b, fieldEnd), v) }
 
-// Decode yields the records in the body of a trace message, each as a context with one bean. If a record does not have the
-// form of its kind, Decode yields an error that matches [ErrRecord] and continues. It skips records of unknown kinds, and
-// fields after the known ones, which later versions may add.
-func Decode(body []byte) iter.Seq2[Context, error] {
-	return func(yield func(Context, error) bool) {
+// Decode yields the records in the body of a trace message. If a record does not have the form of its kind, Decode yields
+// an error and continues. It skips records of unknown kinds, and fields after the known ones, which later versions may add.
+func Decode(body []byte) iter.Seq2[Record, error] {
+	return func(yield func(Record, error) bool) {
 		n := 0
 		for line := range strings.SplitSeq(string(body), string(rune(recordEnd))) {
 			n++
 			if line == "" {
 				continue
 			}
-			c, known, err := decode(strings.Split(line, string(rune(fieldEnd))))
+			r, known, err := decode(strings.Split(line, string(rune(fieldEnd))))
 			if err != nil {
-				err = fmt.Errorf("%w: record %d: %w", ErrRecord, n, err)
+				err = fmt.Errorf("bad trace record: record %d: %w", n, err)
 			}
-			if known && !yield(c, err) {
+			if known && !yield(r, err) {
 				return
 			}
 		}
@@ -155,59 +141,57 @@ func (f *fields) bool() bool { return f.next() == "true" }
 // left returns how many fields were not read yet.
 func (f *fields) left() int { return len(f.list) - f.at }
 
-func decode(list []string) (c Context, known bool, err error) {
+func decode(list []string) (r Record, known bool, err error) {
 	f := &fields{list: list, at: 1}
-	bean := Bean{}
 	switch list[0] {
 	case "Pub":
-		c.Kind = Pub
-		f.heading(&c)
-		f.message(&bean)
-		bean.BodyLength = f.int32()
-		c.Cost = f.int()
-		bean.Type = MessageType(f.int32())
+		r.Kind = Pub
+		f.heading(&r)
+		f.message(&r)
+		r.BodyLength = f.int32()
+		r.Cost = f.int()
+		r.Type = f.int32()
 		if f.left() > 1 { // 4.3 and 4.4 had no offset id
-			bean.OffsetID = f.text()
+			r.OffsetID = f.text()
 		}
-		c.Success = f.bool()
+		r.Success = f.bool()
 		if f.left() > 0 {
-			bean.ClientHost = f.text()
+			r.ClientHost = f.text()
 		}
 	case "SubBefore":
-		c.Kind = SubBefore
-		f.heading(&c)
-		c.RequestID, bean.MessageID, bean.RetryTimes, bean.Keys = f.text(), f.text(), f.int32(), f.text()
+		r.Kind = SubBefore
+		f.heading(&r)
+		r.RequestID, r.MessageID, r.RetryTimes, r.Keys = f.text(), f.text(), f.int32(), f.text()
 		if f.left() > 0 {
-			bean.ClientHost = f.text()
+			r.ClientHost = f.text()
 		}
 	case "SubAfter":
-		c.Kind = SubAfter
-		c.RequestID, bean.MessageID, c.Cost, c.Success, bean.Keys = f.text(), f.text(), f.int(), f.bool(), f.text()
+		r.Kind = SubAfter
+		r.RequestID, r.MessageID, r.Cost, r.Success, r.Keys = f.text(), f.text(), f.int(), f.bool(), f.text()
 		if f.left() > 0 {
-			c.Code = f.int32()
+			r.Code = f.int32()
 		}
 		if f.left() > 1 {
-			c.Time, c.Group = f.int(), f.text()
+			r.Time, r.Group = f.int(), f.text()
 		}
 	case "EndTransaction":
-		c.Kind = EndTransaction
-		f.heading(&c)
-		f.message(&bean)
-		bean.Type = MessageType(f.int32())
-		bean.TransactionID, bean.State, bean.FromCheck = f.text(), f.text(), f.bool()
+		r.Kind = EndTransaction
+		f.heading(&r)
+		f.message(&r)
+		r.Type = f.int32()
+		r.TransactionID, r.State, r.FromCheck = f.text(), f.text(), f.bool()
 	case "Recall":
-		c.Kind = Recall
-		f.heading(&c)
-		bean.Topic, bean.MessageID, c.Success = f.text(), f.text(), f.bool()
+		r.Kind = Recall
+		f.heading(&r)
+		r.Topic, r.MessageID, r.Success = f.text(), f.text(), f.bool()
 	default:
-		return c, false, nil
+		return r, false, nil
 	}
-	c.Beans = []Bean{bean}
-	return c, true, f.err
+	return r, true, f.err
 }
 
-func (f *fields) heading(c *Context) { c.Time, c.Region, c.Group = f.int(), f.text(), f.text() }
+func (f *fields) heading(r *Record) { r.Time, r.Region, r.Group = f.int(), f.text(), f.text() }
 
-func (f *fields) message(b *Bean) {
-	b.Topic, b.MessageID, b.Tags, b.Keys, b.StoreHost = f.text(), f.text(), f.text(), f.text(), f.text()
+func (f *fields) message(r *Record) {
+	r.Topic, r.MessageID, r.Tags, r.Keys, r.StoreHost = f.text(), f.text(), f.text(), f.text(), f.text()
 }

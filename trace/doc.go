@@ -1,6 +1,5 @@
 // Package trace reads and writes the message trace: the records that producers and consumers make about each message, in
-// the text form that RocketMQ's clients send to a topic of its own. It also builds the timeline of one message from its
-// records.
+// the text form that RocketMQ's clients send to a topic of its own.
 //
 //	for record, err := range trace.Decode(m.Body) {
 //		if err != nil {

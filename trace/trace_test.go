@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/trace"
 )
 
@@ -40,7 +39,7 @@ func bodies(t testing.TB) (found []string) {
 	return found
 }
 
-func decodeAll(t testing.TB, body string) (list []trace.Context) {
+func decodeAll(t testing.TB, body string) (list []trace.Record) {
 	t.Helper()
 	for c, err := range trace.Decode([]byte(body)) {
 		require.NoError(t, err)
@@ -68,54 +67,56 @@ func TestWhatJavaSentIsReadAndWrittenTheSame(t *testing.T) {
 func record(fields ...string) string { return strings.Join(fields, "\x01") + "\x02" }
 
 func TestAPubRecordHasItsFieldsInOrder(t *testing.T) {
-	c := trace.Context{Kind: trace.Pub, Time: 1, Region: "R", Group: "G", Cost: 6, Success: true, Beans: []trace.Bean{{
-		Topic: "T", MessageID: "M", Keys: "k2 k3", StoreHost: "127.0.0.1:1", BodyLength: 14, Type: trace.Delay, OffsetID: "O",
-	}}}
+	c := trace.Record{
+		Kind: trace.Pub, Time: 1, Region: "R", Group: "G", Cost: 6, Success: true,
+		Topic: "T", MessageID: "M", Keys: "k2 k3", StoreHost: "127.0.0.1:1", BodyLength: 14, Type: traces.Delay, OffsetID: "O",
+	}
 	want := record("Pub", "1", "R", "G", "T", "M", "null", "k2 k3", "127.0.0.1:1", "14", "6", "3", "O", "true")
 	require.Equal(t, want, string(c.AppendTo(nil)))
-	require.Equal(t, []trace.Context{c}, decodeAll(t, want))
+	require.Equal(t, []trace.Record{c}, decodeAll(t, want))
 }
 
-func TestConsumeRecordsAreOneForEachBean(t *testing.T) {
-	c := trace.Context{Kind: trace.SubBefore, Time: 1, Group: "G", RequestID: "Q", Beans: []trace.Bean{{MessageID: "M", RetryTimes: 2}, {MessageID: "N", Keys: "k"}}}
-	require.Equal(t, record("SubBefore", "1", "null", "G", "Q", "M", "2", "null")+record("SubBefore", "1", "null", "G", "Q", "N", "0", "k"), string(c.AppendTo(nil)))
-	c.Kind, c.Cost, c.Code = trace.SubAfter, 4, trace.CodeFailed
-	require.Equal(t, record("SubAfter", "Q", "M", "4", "false", "null", "4", "1", "G")+record("SubAfter", "Q", "N", "4", "false", "k", "4", "1", "G"), string(c.AppendTo(nil)))
+func TestConsumeRecordsHaveTheirFieldsInOrder(t *testing.T) {
+	c := trace.Record{Kind: trace.SubBefore, Time: 1, Group: "G", RequestID: "Q", MessageID: "M", RetryTimes: 2}
+	require.Equal(t, record("SubBefore", "1", "null", "G", "Q", "M", "2", "null"), string(c.AppendTo(nil)))
+	c.Kind, c.Cost, c.Code, c.Keys = trace.SubAfter, 4, traces.CodeFailed, "k"
+	require.Equal(t, record("SubAfter", "Q", "M", "4", "false", "k", "4", "1", "G"), string(c.AppendTo(nil)))
 }
 
 func TestAnEndOfATransactionIsWrittenAndRead(t *testing.T) {
-	c := trace.Context{Kind: trace.EndTransaction, Time: 1, Region: "R", Group: "G", Beans: []trace.Bean{{
-		Topic: "T", MessageID: "M", Tags: "A", Keys: "k", StoreHost: "h:1", Type: trace.Commit, TransactionID: "M", State: trace.StateCommit, FromCheck: true,
-	}}}
+	c := trace.Record{
+		Kind: trace.EndTransaction, Time: 1, Region: "R", Group: "G",
+		Topic: "T", MessageID: "M", Tags: "A", Keys: "k", StoreHost: "h:1", Type: traces.Commit, TransactionID: "M", State: "COMMIT_MESSAGE", FromCheck: true,
+	}
 	want := record("EndTransaction", "1", "R", "G", "T", "M", "A", "k", "h:1", "2", "M", "COMMIT_MESSAGE", "true")
 	require.Equal(t, want, string(c.AppendTo(nil)))
-	require.Equal(t, []trace.Context{c}, decodeAll(t, want))
-	r := trace.Context{Kind: trace.Recall, Time: 1, Region: "R", Group: "G", Success: true, Beans: []trace.Bean{{Topic: "T", MessageID: "M"}}}
-	require.Equal(t, []trace.Context{r}, decodeAll(t, string(r.AppendTo(nil))))
+	require.Equal(t, []trace.Record{c}, decodeAll(t, want))
+	r := trace.Record{Kind: trace.Recall, Time: 1, Region: "R", Group: "G", Success: true, Topic: "T", MessageID: "M"}
+	require.Equal(t, []trace.Record{r}, decodeAll(t, string(r.AppendTo(nil))))
 }
 
 func TestRecordsOfAllVersionsAreRead(t *testing.T) {
 	for _, tt := range []struct {
 		record string
-		check  func(t *testing.T, c trace.Context)
+		check  func(t *testing.T, c trace.Record)
 	}{
-		{record("Pub", "1", "R", "G", "T", "M", "A", "k", "h", "9", "8", "1", "true"), func(t *testing.T, c trace.Context) {
+		{record("Pub", "1", "R", "G", "T", "M", "A", "k", "h", "9", "8", "1", "true"), func(t *testing.T, c trace.Record) {
 			require.True(t, c.Success)
-			require.Empty(t, c.Beans[0].OffsetID)
-			require.Equal(t, trace.Half, c.Beans[0].Type)
+			require.Empty(t, c.OffsetID)
+			require.Equal(t, traces.Half, c.Type)
 		}},
-		{record("Pub", "1", "R", "G", "T", "M", "A", "k", "h", "9", "8", "0", "O", "false", "client"), func(t *testing.T, c trace.Context) {
+		{record("Pub", "1", "R", "G", "T", "M", "A", "k", "h", "9", "8", "0", "O", "false", "client"), func(t *testing.T, c trace.Record) {
 			require.False(t, c.Success)
-			require.Equal(t, "O", c.Beans[0].OffsetID)
-			require.Equal(t, "client", c.Beans[0].ClientHost)
+			require.Equal(t, "O", c.OffsetID)
+			require.Equal(t, "client", c.ClientHost)
 		}},
-		{record("SubBefore", "1", "R", "G", "Q", "M", "3", "k", "client"), func(t *testing.T, c trace.Context) {
-			require.Equal(t, 3, c.Beans[0].RetryTimes)
-			require.Equal(t, "client", c.Beans[0].ClientHost)
+		{record("SubBefore", "1", "R", "G", "Q", "M", "3", "k", "client"), func(t *testing.T, c trace.Record) {
+			require.Equal(t, 3, c.RetryTimes)
+			require.Equal(t, "client", c.ClientHost)
 		}},
-		{record("SubAfter", "Q", "M", "4", "true", "k"), func(t *testing.T, c trace.Context) { require.True(t, c.Success) }},
-		{"SubAfter\x01Q\x01M\x014\x01true\x01k\x012", func(t *testing.T, c trace.Context) { require.Equal(t, 2, c.Code) }},
-		{record("SubAfter", "Q", "M", "4", "true", "k", "0", "7", "G"), func(t *testing.T, c trace.Context) {
+		{record("SubAfter", "Q", "M", "4", "true", "k"), func(t *testing.T, c trace.Record) { require.True(t, c.Success) }},
+		{"SubAfter\x01Q\x01M\x014\x01true\x01k\x012", func(t *testing.T, c trace.Record) { require.Equal(t, 2, c.Code) }},
+		{record("SubAfter", "Q", "M", "4", "true", "k", "0", "7", "G"), func(t *testing.T, c trace.Record) {
 			require.EqualValues(t, 7, c.Time)
 			require.Equal(t, "G", c.Group)
 		}},
@@ -135,7 +136,7 @@ func TestABadRecordIsAnErrorAndTheNextIsRead(t *testing.T) {
 		for c, err := range trace.Decode([]byte(bad + record("SubAfter", "Q", "M", "4", "true", "k"))) {
 			n++
 			if n == 1 {
-				require.ErrorIs(t, err, trace.ErrRecord)
+				require.ErrorContains(t, err, "bad trace record")
 			} else {
 				require.NoError(t, err)
 				require.Equal(t, "Q", c.RequestID)
@@ -153,7 +154,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for c, err := range trace.Decode(b) {
 			if err != nil {
-				require.ErrorIs(t, err, trace.ErrRecord)
+				require.ErrorContains(t, err, "bad trace record")
 				continue
 			}
 			require.Len(t, decodeAll(t, string(c.AppendTo(nil))), 1)
@@ -162,22 +163,21 @@ func FuzzDecode(f *testing.F) {
 }
 
 // history is what a message that is tried twice leaves behind, out of order.
-func history() []trace.Context {
-	bean := []trace.Bean{{Topic: "T", MessageID: "M", StoreHost: "h:1", BodyLength: 4, OffsetID: "O"}}
-	return []trace.Context{
-		{Kind: trace.SubAfter, Time: 60, Group: "CG", RequestID: "2", Cost: 10, Success: true, Beans: bean},
-		{Kind: trace.SubBefore, Time: 20, Group: "CG", RequestID: "1", Beans: bean},
-		{Kind: trace.SubBefore, Time: 50, Group: "CG", RequestID: "2", Beans: []trace.Bean{{MessageID: "M", RetryTimes: 1}}},
-		{Kind: trace.Pub, Time: 10, Group: "PG", Cost: 3, Success: true, Beans: bean},
-		{Kind: trace.Pub, Time: 10, Group: "PG", Cost: 3, Success: true, Beans: bean},
-		{Kind: trace.Pub, Time: 11, Beans: []trace.Bean{{MessageID: "other"}}},
-		{Kind: trace.EndTransaction, Time: 15, Group: "PG", Beans: []trace.Bean{{MessageID: "M", State: trace.StateCommit}}},
-		{Kind: trace.Recall, Time: 16, Beans: bean},
+func history() []trace.Record {
+	return []trace.Record{
+		{Kind: trace.SubAfter, Time: 60, Group: "CG", RequestID: "2", Cost: 10, Success: true, MessageID: "M"},
+		{Kind: trace.SubBefore, Time: 20, Group: "CG", RequestID: "1", MessageID: "M"},
+		{Kind: trace.SubBefore, Time: 50, Group: "CG", RequestID: "2", MessageID: "M", RetryTimes: 1},
+		{Kind: trace.Pub, Time: 10, Group: "PG", Cost: 3, Success: true, Topic: "T", MessageID: "M", StoreHost: "h:1", BodyLength: 4, OffsetID: "O"},
+		{Kind: trace.Pub, Time: 10, Group: "PG", Cost: 3, Success: true, Topic: "T", MessageID: "M", StoreHost: "h:1", BodyLength: 4, OffsetID: "O"},
+		{Kind: trace.Pub, Time: 11, MessageID: "other"},
+		{Kind: trace.EndTransaction, Time: 15, Group: "PG", MessageID: "M", State: "COMMIT_MESSAGE"},
+		{Kind: trace.Recall, Time: 16, MessageID: "M"},
 	}
 }
 
 func TestATimelineJoinsTheRecordsOfOneMessage(t *testing.T) {
-	line := trace.NewTimeline("M", history())
+	line := traces.NewTimeline("M", history())
 	require.Len(t, line.Sends, 1)
 	require.Len(t, line.Ends, 1)
 	require.Len(t, line.Recalls, 1)
@@ -186,48 +186,34 @@ func TestATimelineJoinsTheRecordsOfOneMessage(t *testing.T) {
 	require.Equal(t, "CG", line.Consumes[1].Group())
 	require.EqualValues(t, 10, line.Consumes[1].After.Cost)
 	require.False(t, line.Empty())
-	require.True(t, trace.NewTimeline("X", history()).Empty())
-	batch := trace.Context{Kind: trace.Pub, Beans: []trace.Bean{{MessageID: "A,B", Keys: "k1  k2"}}}
-	require.Len(t, trace.NewTimeline("B", []trace.Context{batch}).Sends, 1)
-	require.Equal(t, []string{"A", "B", "k1", "k2"}, slices.Collect(batch.Keys))
-}
-
-func TestTheJSONViewHasTheArticlesFields(t *testing.T) {
-	host, err := message.ParseHost("127.0.0.1:5")
-	require.NoError(t, err)
-	m := &message.Received{Topic: "T", BornTimestamp: 9, BornHost: host, StoreHost: host, StoreTimestamp: 12}
-	m.Properties, err = message.NewProperties("UNIQ_KEY", "M")
-	require.NoError(t, err)
-	text, err := trace.NewTimeline("M", history()).JSON(m)
-	require.NoError(t, err)
-	require.JSONEq(t, `{"msgId":"M","topic":"T","bornHost":"127.0.0.1:5","storeHost":"127.0.0.1:5","bornTimestamp":9,"storeTimestamp":12,"costTime":3}`, string(text))
+	require.True(t, traces.NewTimeline("X", history()).Empty())
+	batch := trace.Record{Kind: trace.Pub, MessageID: "A,B", Keys: "k1  k2"}
+	require.Len(t, traces.NewTimeline("B", []trace.Record{batch}).Sends, 1)
+	require.Equal(t, []string{"A", "B", "k1", "k2"}, traces.Keys(&batch))
 }
 
 func ExampleDecode() {
 	body := "Pub\x011795984018560\x01DefaultRegion\x01PG\x01T\x017F000001418D5FFD2B279495647F0001\x01TagB\x01k2 k3\x01127.0.0.1:10911" +
 		"\x016\x0114\x010\x017F00000100002A9F00000000000000BE\x01true\x02"
 	for c, err := range trace.Decode([]byte(body)) {
-		fmt.Println(c.Kind, c.Group, c.Beans[0].Topic, c.Cost, c.Success, err)
+		fmt.Println(c.Kind, c.Group, c.Topic, c.Cost, c.Success, err)
 	}
 	// Output: Pub PG T 14 true <nil>
 }
 
-func ExampleTimeline_WriteText() {
+func TestATimelineIsPrintedOneEventALine(t *testing.T) {
 	var out strings.Builder
-	if err := trace.NewTimeline("M", history()).WriteText(&out); err != nil {
-		fmt.Println(err)
-	}
-	fmt.Print(out.String())
-	// Output:
-	// message M
-	// 1970-01-01 00:00:00.010  sent         group PG to topic T on h:1, 4 bytes, 3 ms, normal, success, offset id O
-	// 1970-01-01 00:00:00.015  transaction  group PG, COMMIT_MESSAGE by the producer
-	// 1970-01-01 00:00:00.016  recalled     group , failure
-	// 1970-01-01 00:00:00.020  consumed     group CG, attempt 1, no end known
-	// 1970-01-01 00:00:00.050  consumed     group CG, attempt 2, 10 ms, success
+	require.NoError(t, traces.NewTimeline("M", history()).WriteText(&out))
+	require.Equal(t, `message M
+1970-01-01 00:00:00.010  sent         group PG to topic T on h:1, 4 bytes, 3 ms, normal, success, offset id O
+1970-01-01 00:00:00.015  transaction  group PG, COMMIT_MESSAGE by the producer
+1970-01-01 00:00:00.016  recalled     group , failure
+1970-01-01 00:00:00.020  consumed     group CG, attempt 1, no end known
+1970-01-01 00:00:00.050  consumed     group CG, attempt 2, 10 ms, success
+`, out.String())
 }
 
 func TestOnlyASpaceSeparatesKeys(t *testing.T) {
-	c := trace.Context{Beans: []trace.Bean{{Keys: "a\u3000b c\td"}}}
-	require.Equal(t, []string{"a\u3000b", "c\td"}, slices.Collect(c.Keys))
+	c := trace.Record{Keys: "a\u3000b c\td"}
+	require.Equal(t, []string{"a\u3000b", "c\td"}, traces.Keys(&c))
 }

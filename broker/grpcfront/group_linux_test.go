@@ -19,13 +19,14 @@ import (
 	"github.com/rocketstore/rocketstore/broker/grpcfront"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
 
 func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 	longtest.Only(t)
 	names, peers := rocketstoretest.Start(t).NameServers(), []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
-	secret := broker.Protection{SecretFile: filepath.Join(t.TempDir(), "secret")}
+	secret := network.Protection{SecretFile: filepath.Join(t.TempDir(), "secret")}
 	require.NoError(t, os.WriteFile(secret.SecretFile, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
 	var members []*broker.Member
 	var addrs, dirs []string

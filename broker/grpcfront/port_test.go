@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func encrypted(own ...tls.Certificate) grpc.DialOption {
@@ -45,7 +46,7 @@ func requireHangUp(t *testing.T, c net.Conn) {
 func TestOnePortFollowsTheTLSMode(t *testing.T) {
 	longtest.Only(t)
 	for _, mode := range []string{"", "disabled", "enforcing"} {
-		addr := start(t, broker.Options{TLS: broker.TLS{Mode: mode}}).GRPCAddr()
+		addr := start(t, broker.Options{TLS: network.TLS{Mode: mode}}).GRPCAddr()
 		require.Equal(t, mode != "enforcing", dial(t, addr).ping() == nil, mode)
 		require.Equal(t, mode != "disabled", dial(t, addr, encrypted()).ping() == nil, mode)
 	}
@@ -60,12 +61,12 @@ func TestClientCertificatesAreRequiredIfConfigured(t *testing.T) {
 	config := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAnyClientCert}, nil
 	}}
-	addr := start(t, broker.Options{TLS: broker.TLS{Mode: "enforcing", Config: config}}).GRPCAddr()
+	addr := start(t, broker.Options{TLS: network.TLS{Mode: "enforcing", Config: config}}).GRPCAddr()
 	require.Error(t, dial(t, addr, encrypted()).ping())
 	require.NoError(t, dial(t, addr, encrypted(cert)).ping())
 
 	config = &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAnyClientCert}
-	addr = start(t, broker.Options{TLS: broker.TLS{Config: config}}).GRPCAddr()
+	addr = start(t, broker.Options{TLS: network.TLS{Config: config}}).GRPCAddr()
 	require.Error(t, dial(t, addr).ping(), "without a mode, plain clients are refused too")
 	require.NoError(t, dial(t, addr, encrypted(cert)).ping())
 }

@@ -15,24 +15,18 @@ func (c *Client) Call(ctx context.Context, addr string, req *remoting.Command) (
 	if err := ctx.Err(); err != nil {
 		return nil, c.Closed(remoting.GivenUp(req.Code, addr, err))
 	}
-	req = c.before(addr, req)
 	resp, err := c.rpc.Call(ctx, addr, req)
 	if err != nil {
 		return nil, c.trackError(addr, err)
 	}
-	TrackRole(c, addr, resp)
-	c.after(addr, req, resp)
+	c.TrackRole(addr, resp)
 	return resp, nil
 }
 
-// Recycle lets a later response use the memory of one that the caller no longer needs, unless a hook may have kept it.
-func Recycle(c *Client, resp *remoting.Command) {
-	if len(c.opts.Hooks) == 0 {
-		c.rpc.Recycle(resp)
-	}
-}
+// Recycle lets a later response use the memory of one that the caller no longer needs.
+func (c *Client) Recycle(resp *remoting.Command) { c.rpc.Recycle(resp) }
 
-// Do is like Call, but returns a [*BrokerError] for any response other than SUCCESS.
+// Do is like Call, but returns a [*network.BrokerError] for any response other than SUCCESS.
 func (c *Client) Do(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
 	resp, err := c.Call(ctx, addr, req)
 	if err != nil {
@@ -43,62 +37,30 @@ func (c *Client) Do(ctx context.Context, addr string, req *remoting.Command) (*r
 
 // Begin wraps [remoting.Client.Begin]. The waiter receives unwrapped errors; see [Client.Closed].
 func (c *Client) Begin(ctx context.Context, addr string, req *remoting.Command, p *remoting.Pending, w remoting.Waiter) error {
-	req, w = c.hooked(addr, req, w)
 	return c.trackError(addr, c.rpc.Begin(ctx, addr, req, p, w))
 }
 
 // Async is like Begin, but limits the requests in flight; see [remoting.Client.Async].
 func (c *Client) Async(ctx context.Context, addr string, req *remoting.Command, p *remoting.Pending, w remoting.Waiter) error {
-	req, w = c.hooked(addr, req, w)
 	return c.trackError(addr, c.rpc.Async(ctx, addr, req, p, w))
 }
 
 // Abort cancels all pending requests of an owner; see [remoting.Client.Abort].
 func (c *Client) Abort(owner any, cause error) { c.rpc.Abort(owner, cause) }
 
-// hooked runs the request hooks and wraps w so that the response hooks run too.
-func (c *Client) hooked(addr string, req *remoting.Command, w remoting.Waiter) (*remoting.Command, remoting.Waiter) {
-	if len(c.opts.Hooks) == 0 {
-		return req, w
-	}
-	req = c.before(addr, req)
-	return req, &hooked{c, addr, req, w}
-}
-
-// hooked runs the response hooks before it notifies a waiter.
-type hooked struct {
-	client *Client
-	addr   string
-	req    *remoting.Command
-	then   remoting.Waiter
-}
-
-// Answered implements remoting.Waiter. It starts a goroutine because a hook may block.
-func (h *hooked) Answered(resp *remoting.Command, err error) {
-	notify := func() {
-		if err == nil {
-			h.client.after(h.addr, h.req, resp)
-		}
-		h.then.Answered(resp, err)
-	}
-	if !h.client.spawn(notify) {
-		notify() // the client is closed, so blocking here delays nobody
-	}
-}
-
 // Oneway sends a request that has no response. A follower would drop it unnoticed, and so counts as unreachable.
 func (c *Client) Oneway(ctx context.Context, addr string, req *remoting.Command) error {
 	if c.isFollower(addr) {
 		return c.trackError(addr, fmt.Errorf("%w: %s does not lead its group", remoting.ErrConnect, addr))
 	}
-	return c.trackError(addr, c.rpc.Oneway(ctx, addr, c.before(addr, req)))
+	return c.trackError(addr, c.rpc.Oneway(ctx, addr, req))
 }
 
 // trackError returns Closed(err). After a failed connect it also schedules a route refresh, because the broker may have
-// moved. The caller may ask for a [RetryPause] before connectionLost has run, so a lost master is suspected here too.
+// moved. The caller may ask for a [Client.RetryPause] before connectionLost has run, so a lost master is suspected here too.
 func (c *Client) trackError(addr string, err error) error {
 	if errors.Is(err, remoting.ErrConnect) || errors.Is(err, remoting.ErrNotSent) || errors.Is(err, remoting.ErrClosed) {
-		Suspect(c, addr)
+		c.Suspect(addr)
 	}
 	if errors.Is(err, remoting.ErrConnect) && slices.Contains(c.routes.addrs(), addr) {
 		c.refreshSoon()
@@ -111,35 +73,6 @@ func (c *Client) Connected(addr string) bool { return c.rpc.Connected(addr) }
 
 // Connects returns the total number of connection attempts.
 func (c *Client) Connects() int64 { return c.rpc.Connects() }
-
-// before runs the request hooks. They receive a copy of req because they may add fields.
-func (c *Client) before(addr string, req *remoting.Command) *remoting.Command {
-	if len(c.opts.Hooks) == 0 {
-		return req
-	}
-	r := *req
-	r.Fields = slices.Clone(req.Fields)
-	for _, h := range c.opts.Hooks {
-		c.guard("before request", func() { h.BeforeRequest(addr, &r) })
-	}
-	return &r
-}
-
-func (c *Client) after(addr string, req, resp *remoting.Command) {
-	for _, h := range c.opts.Hooks {
-		c.guard("after response", func() { h.AfterResponse(addr, req, resp) })
-	}
-}
-
-// guard logs a hook's panic, so that the panic cannot stop a send or the heartbeat loop.
-func (c *Client) guard(when string, hook func()) {
-	defer func() {
-		if v := recover(); v != nil {
-			c.opts.Logger.Error("RPC hook", "when", when, "err", fmt.Sprintf("panic: %v", v))
-		}
-	}()
-	hook()
-}
 
 // Closed adds [ErrClosed] to a non-nil err if the client is closed.
 func (c *Client) Closed(err error) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/wire/convention"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Producer is the interface through which a client calls a registered producer.
@@ -37,7 +38,7 @@ type Consumer interface {
 
 // Client is one client instance. Its methods may be called from many goroutines.
 type Client struct {
-	opts  Options // set by New, then read-only
+	opts  network.ClientOptions // set by New, then read-only
 	id    string
 	rpc   *remoting.Client
 	names *nameServers
@@ -65,13 +66,13 @@ type Client struct {
 }
 
 // New returns a client that connects on first use. An error matches [ErrOptions].
-func New(o *Options) (*Client, error) {
-	opts, err := o.withDefaults()
+func New(o *network.ClientOptions) (*Client, error) {
+	opts, err := withDefaults(o)
 	if err != nil {
 		return nil, err
 	}
 	c := &Client{
-		opts: opts, id: opts.id(), ids: convention.NewIDGenerator(opts.IP), beat: make(chan struct{}, 1),
+		opts: opts, id: idOf(&opts), ids: convention.NewIDGenerator(opts.IP), beat: make(chan struct{}, 1),
 		refreshNow: make(chan struct{}, 1),
 		producers:  map[string]Producer{}, consumers: map[string]Consumer{}, versions: map[string]int32{},
 		handshakes: map[string]chan struct{}{}, followers: map[string]bool{}, keepIDs: map[string]bool{},
@@ -108,13 +109,13 @@ func (c *Client) ID() string { return c.id }
 func (c *Client) Namespace() Namespace { return Namespace(c.opts.Namespace) }
 
 // Options returns the options with defaults applied.
-func (c *Client) Options() Options { return c.opts }
+func (c *Client) Options() network.ClientOptions { return c.opts }
 
 // UniqueID returns a new unique id.
 func (c *Client) UniqueID() string { return c.ids.Next() }
 
 // AppendUniqueID appends a new unique id to b.
-func AppendUniqueID(c *Client, b []byte, now time.Time) []byte { return c.ids.Append(b, now) }
+func (c *Client) AppendUniqueID(b []byte, now time.Time) []byte { return c.ids.Append(b, now) }
 
 // RegisterProducer adds a producer under its group, namespace included. Errors match [ErrDuplicateGroup] or [ErrClosed].
 func (c *Client) RegisterProducer(group string, p Producer) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/mqtest"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 const brokerA, brokerB = "10.0.0.1:10911", "10.0.0.2:10911"
@@ -49,7 +50,7 @@ func (r *requests) of(code int32) (found []*remoting.Command) {
 	return found
 }
 
-func newClient(t *testing.T, n *mqtest.Net, o client.Options) *client.Client {
+func newClient(t *testing.T, n *mqtest.Net, o network.ClientOptions) *client.Client {
 	t.Helper()
 	o.Dial = n.Dial
 	if o.NameServers == nil {
@@ -88,7 +89,7 @@ func (m *member) Serve(_ context.Context, _ *remoting.Conn, req *remoting.Comman
 }
 
 func TestTheInstanceNameOfABroadcastConsumerStays(t *testing.T) {
-	c, err := client.New(&client.Options{NameServers: []string{"ns1:9876"}, KeepInstanceName: true})
+	c, err := client.New(&network.ClientOptions{NameServers: []string{"ns1:9876"}, KeepInstanceName: true})
 	require.NoError(t, err)
 	defer c.Close()
 	require.True(t, strings.HasSuffix(c.ID(), "@DEFAULT"), c.ID())
@@ -101,7 +102,7 @@ func TestHeartbeatsTellEveryBrokerOfTheGroups(t *testing.T) {
 		var seen requests
 		n.Serve(brokerA, seen.handler(brokerA, nil))
 		n.Serve(brokerB, seen.handler(brokerB, nil))
-		c := newClient(t, n, client.Options{InstanceName: "i", Unit: "u"})
+		c := newClient(t, n, network.ClientOptions{InstanceName: "i", Unit: "u"})
 		require.True(t, strings.HasSuffix(c.ID(), "@i@u"), c.ID())
 		require.NoError(t, c.RegisterProducer("PG", &member{}))
 		require.ErrorIs(t, c.RegisterProducer("PG", &member{}), client.ErrDuplicateGroup)
@@ -145,7 +146,7 @@ func TestRequestsOfBrokersReachTheGroup(t *testing.T) {
 			conns <- conn
 			return req.Reply(remoting.Success)
 		})
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		m := &member{data: client.ConsumerData{Group: "CG"}, checks: make(chan *message.Received, 1)}
 		require.NoError(t, c.RegisterProducer("PG", m))
 		require.NoError(t, c.RegisterConsumer("CG", m))
@@ -196,7 +197,7 @@ func TestABrokerIsAnsweredBeforeItsReplyIsHandedOver(t *testing.T) {
 			conns <- conn
 			return req.Reply(remoting.Success)
 		})
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		m := &member{replies: true, hold: make(chan struct{})}
 		require.NoError(t, c.RegisterProducer("PG", m))
 		_, err := c.Route(t.Context(), "T", nil)
@@ -228,11 +229,11 @@ func TestOffsetsAndMembersOfAGroup(t *testing.T) {
 			}
 			return req.Reply(remoting.Success, remoting.Int("offset", int64(req.Code)))
 		}))
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		ids, err := c.Members(t.Context(), "T", "CG")
 		require.NoError(t, err)
 		require.Equal(t, []string{"a", "b"}, ids)
-		q := client.Queue{Topic: "T", BrokerName: "a", QueueID: 2}
+		q := network.Queue{Topic: "T", BrokerName: "a", QueueID: 2}
 		for _, tt := range []struct {
 			want int64
 			ask  func() (int64, error)
@@ -246,7 +247,7 @@ func TestOffsetsAndMembersOfAGroup(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, tt.want, got)
 		}
-		_, err = c.Offset(t.Context(), client.Queue{Topic: "T", BrokerName: "a", QueueID: 3}, "CG")
+		_, err = c.Offset(t.Context(), network.Queue{Topic: "T", BrokerName: "a", QueueID: 3}, "CG")
 		require.ErrorIs(t, err, client.ErrNoOffset)
 		require.NoError(t, c.CommitOffset(t.Context(), q, "CG", 5, true))
 		require.NoError(t, c.CommitOffset(t.Context(), q, "CG", 6, false))
@@ -256,26 +257,17 @@ func TestOffsetsAndMembersOfAGroup(t *testing.T) {
 		require.False(t, commits[0].IsOneway())
 		require.True(t, commits[1].IsOneway())
 		require.Equal(t, "6", commits[1].Fields.Get("commitOffset"))
-		require.ErrorIs(t, c.CommitOffset(t.Context(), client.Queue{BrokerName: "x"}, "CG", 5, true), client.ErrNoBroker)
+		require.ErrorIs(t, c.CommitOffset(t.Context(), network.Queue{BrokerName: "x"}, "CG", 5, true), client.ErrNoBroker)
 	})
 }
 
-// hook adds a field and counts answers.
-type hook struct{ answers atomic.Int32 }
-
-func (h *hook) BeforeRequest(_ string, req *remoting.Command) { req.Fields.Set("hook", "x") }
-func (h *hook) AfterResponse(string, *remoting.Command, *remoting.Command) {
-	h.answers.Add(1)
-}
-
-func TestHooksAndTheSignatureSeeEveryRequest(t *testing.T) {
+func TestEveryRequestIsSigned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mqtest.New(t)
 		n.ServeNames("ns1:9876").Set("T", 4, "a", brokerA)
 		var seen requests
 		n.Serve(brokerA, seen.handler(brokerA, nil))
-		h := &hook{}
-		c := newClient(t, n, client.Options{Hooks: []client.RPCHook{h}, Credentials: &client.Credentials{AccessKey: "ak", SecretKey: "sk"}})
+		c := newClient(t, n, network.ClientOptions{Credentials: &network.Credentials{AccessKey: "ak", SecretKey: "sk"}})
 		_, err := c.Route(t.Context(), "T", nil)
 		require.NoError(t, err)
 		req := remoting.NewRequest(1)
@@ -287,9 +279,8 @@ func TestHooksAndTheSignatureSeeEveryRequest(t *testing.T) {
 		require.NoError(t, c.Oneway(t.Context(), brokerA, req))
 		synctest.Wait()
 		require.Empty(t, req.Fields)
-		require.EqualValues(t, 3, h.answers.Load())
+		require.Len(t, seen.of(1), 3)
 		for _, r := range seen.of(1) {
-			require.Equal(t, "x", r.Fields.Get("hook"))
 			require.NoError(t, remoting.Verify(r, func(string) (string, bool) { return "sk", true }))
 		}
 		c.Close()
@@ -302,10 +293,10 @@ func TestOptionsThatAreWrongAreNamed(t *testing.T) {
 	_, err := client.New(nil)
 	require.ErrorIs(t, err, client.ErrOptions)
 	require.ErrorIs(t, err, client.ErrNoNameServer)
-	_, err = client.New(&client.Options{NameServers: []string{"x"}, RouteEvery: -1})
+	_, err = client.New(&network.ClientOptions{NameServers: []string{"x"}, RouteEvery: -1})
 	require.ErrorContains(t, err, "RouteEvery")
 	require.ErrorContains(t, err, "missing port")
-	require.Equal(t, []string{"a:1", "b:2"}, client.ParseNameServers(" a:1; b:2;"))
+	require.Equal(t, []string{"a:1", "b:2"}, network.ParseNameServers(" a:1; b:2;"))
 }
 
 func TestNamesWithANamespace(t *testing.T) {
@@ -337,7 +328,7 @@ func TestAQueryAsksEveryBrokerAndLeavesOutOtherKeys(t *testing.T) {
 		n.Serve(brokerB, seen.handler(brokerB, func(_ *remoting.Conn, req *remoting.Command) *remoting.Command {
 			return req.Refuse(answer, "none")
 		}))
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		list, err := c.Query(t.Context(), "T", "k", 32, 0, 0)
 		require.NoError(t, err)
 		require.Len(t, list, 2)

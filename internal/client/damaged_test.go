@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/mqtest"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // A listener must not decide on a damaged body. The broker checks again.
@@ -23,7 +23,7 @@ func TestACheckWithADamagedBodyReachesNobody(t *testing.T) {
 			conns <- conn
 			return req.Reply(remoting.Success)
 		})
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		m := &member{checks: make(chan *message.Received, 2)}
 		require.NoError(t, c.RegisterProducer("PG", m))
 		_, err := c.Route(t.Context(), "T", nil)

@@ -19,7 +19,7 @@ const (
 
 // Suspect reports that the broker at addr failed. If it is a master with slaves, or a slave without a master, the client
 // watches for the next master.
-func Suspect(c *Client, addr string) {
+func (c *Client) Suspect(addr string) {
 	for _, ids := range *c.routes.brokers.Load() {
 		master := ids[route.MasterID]
 		masterWithSlaves := master == addr && len(ids) > 1
@@ -33,7 +33,7 @@ func Suspect(c *Client, addr string) {
 }
 
 // RetryPause returns the pause before a failed request is repeated. It is shorter than usual around an election.
-func RetryPause(c *Client, usual time.Duration) time.Duration {
+func (c *Client) RetryPause(usual time.Duration) time.Duration {
 	if c.expectsElection() {
 		return min(usual, electionEvery/2)
 	}
@@ -42,7 +42,7 @@ func RetryPause(c *Client, usual time.Duration) time.Duration {
 
 // TrackRole reports whether a response comes from a follower. If the routes name that follower as a master,
 // the client watches for the real one.
-func TrackRole(c *Client, addr string, resp *remoting.Command) (follower bool) {
+func (c *Client) TrackRole(addr string, resp *remoting.Command) (follower bool) {
 	if !remoting.FromFollower(resp) {
 		return false
 	}
@@ -86,7 +86,7 @@ func hasNewMaster(known map[string]map[int64]string, r *Route) bool {
 
 // AwaitElection waits until elected returns true, and reports whether it did. It gives up when ctx ends or when the
 // client expects no election. In either case, the routes are refreshed soon.
-func AwaitElection(ctx context.Context, c *Client, elected func() bool) bool {
+func (c *Client) AwaitElection(ctx context.Context, elected func() bool) bool {
 	c.refreshSoon()
 	poll := time.NewTicker(electionEvery / 5)
 	defer poll.Stop()

@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/mqtest"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // A call may return before the client hears of the lost connection, and its caller decides at once whether to try again.
@@ -22,17 +22,17 @@ func TestACallThatLosesTheMasterMakesTheClientExpectAnElection(t *testing.T) {
 			n.ServeNames("ns1:9876").SetRoute("T", &route.Topic{
 				Brokers: []route.BrokerData{{BrokerName: "a", Addrs: map[int64]string{route.MasterID: brokerA, 1: brokerB}}},
 			})
-			c := newClient(t, n, client.Options{})
+			c := newClient(t, n, network.ClientOptions{})
 			_, err := c.Route(t.Context(), "T", nil)
 			require.NoError(t, err)
-			require.Equal(t, time.Minute, client.RetryPause(c, time.Minute), name)
+			require.Equal(t, time.Minute, c.RetryPause(time.Minute), name)
 			if during {
 				n.Serve(brokerA, func(context.Context, *remoting.Conn, *remoting.Command) *remoting.Command { return nil })
 				time.AfterFunc(time.Second, func() { n.Kill(brokerA) })
 			}
 			_, err = c.Call(t.Context(), brokerA, remoting.NewRequest(remoting.UnlockBatchQueues))
 			require.Error(t, err, name)
-			require.Less(t, client.RetryPause(c, time.Minute), time.Second, name)
+			require.Less(t, c.RetryPause(time.Minute), time.Second, name)
 		})
 	}
 }

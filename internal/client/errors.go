@@ -2,9 +2,9 @@ package client
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // The errors of this package. Calls may also return errors from package remoting or from the context.
@@ -23,25 +23,10 @@ var (
 	ErrNoOffset = errors.New("no offset stored")
 )
 
-// BrokerError is an error response from a broker or a name server.
-type BrokerError struct {
-	// Code is the response code. Remark is the server's explanation.
-	Code   int32
-	Remark string
-	// Addr is the server's address. Request is the request code.
-	Addr    string
-	Request int32
-}
-
-// Error implements error.
-func (e *BrokerError) Error() string {
-	return fmt.Sprintf("request %d to %s: code %d: %s", e.Request, e.Addr, e.Code, e.Remark)
-}
-
-// success returns a [BrokerError] unless the response is SUCCESS.
+// success returns a [network.BrokerError] unless the response is SUCCESS.
 func success(addr string, req, resp *remoting.Command) error {
 	if resp.Code == remoting.Success {
 		return nil
 	}
-	return &BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
+	return &network.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
 }

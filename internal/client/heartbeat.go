@@ -68,11 +68,11 @@ func (c *Client) heartbeatLoop() {
 }
 
 // Heartbeat announces the client's groups to all brokers. It waits for their responses, up to the call timeout.
-func (c *Client) Heartbeat(ctx context.Context) { _ = Announce(ctx, c) }
+func (c *Client) Heartbeat(ctx context.Context) { _ = c.Announce(ctx) }
 
 // Announce is like [Client.Heartbeat], but also returns the brokers' refusals. Network errors are only logged.
 // With addrs, it reaches only those brokers. It is a function because the methods of Client are public API.
-func Announce(ctx context.Context, c *Client, addrs ...string) error {
+func (c *Client) Announce(ctx context.Context, addrs ...string) error {
 	m := c.groups()
 	if len(m.producers) == 0 && len(m.consumers) == 0 {
 		return nil
@@ -139,23 +139,21 @@ func (c *Client) Version(addr string) int32 {
 
 // IsOurs reports whether a broker is ours, apart from the first two releases. It checks a batch as it checks single messages,
 // and says when a refused message may be stored.
-func IsOurs(c *Client, addr string) bool {
+func (c *Client) IsOurs(addr string) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.keepIDs[addr]
 }
 
-// TakesSpread reports whether a broker may get batches for many queues. Hooks get only the requests that RocketMQ knows.
-func TakesSpread(c *Client, addr string) bool {
-	return len(c.opts.Hooks) == 0 && c.rpc.TakesSpread(addr)
-}
+// TakesSpread reports whether a broker may get batches for many queues.
+func (c *Client) TakesSpread(addr string) bool { return c.rpc.TakesSpread(addr) }
 
 // TakesBatches reports whether another broker stores the messages of a batch as it would store them singly. sent is its response to
 // a single message.
 //
 // Our first two releases give all messages of a batch one unique id, if they serve a store of 5.x. They are known by a
 // transactionId, which RocketMQ 4.9 does not send.
-func TakesBatches(c *Client, addr string, sent *remoting.Command) bool {
+func (c *Client) TakesBatches(addr string, sent *remoting.Command) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	v := c.versions[addr]
@@ -227,7 +225,7 @@ func (c *Client) connectionLost(addr string, _ *remoting.Conn) {
 	c.mu.Unlock()
 	if broker && c.ctx.Err() == nil {
 		c.lostAt.Store(time.Now().UnixNano())
-		Suspect(c, addr)
+		c.Suspect(addr)
 		c.refreshSoon()
 		c.kickHeartbeat()
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // nameServers holds the list of name servers. The client uses one until it fails, then tries the next.
@@ -150,7 +151,7 @@ func (n *nameServers) fetchList(ctx context.Context, web *http.Client) error {
 	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return err
 	}
-	servers := ParseNameServers(string(text))
+	servers := network.ParseNameServers(string(text))
 	if resp.StatusCode != http.StatusOK || len(servers) == 0 {
 		return fmt.Errorf("status %d, %d name servers", resp.StatusCode, len(servers))
 	}

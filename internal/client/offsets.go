@@ -9,10 +9,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // callMaster sends a request to the queue's master, or to a slave if there is no master.
-func (c *Client) callMaster(ctx context.Context, q Queue, req *remoting.Command) (*remoting.Command, error) {
+func (c *Client) callMaster(ctx context.Context, q network.Queue, req *remoting.Command) (*remoting.Command, error) {
 	addr, _, err := c.Broker(q.BrokerName, 0)
 	if err != nil {
 		return nil, err
@@ -20,7 +21,7 @@ func (c *Client) callMaster(ctx context.Context, q Queue, req *remoting.Command)
 	return c.Do(ctx, addr, req)
 }
 
-func queueRequest(code int32, q Queue, fields ...remoting.Field) *remoting.Command {
+func queueRequest(code int32, q network.Queue, fields ...remoting.Field) *remoting.Command {
 	return remoting.NewRequest(code, append(fields, remoting.String("topic", q.Topic), remoting.Int("queueId", int64(q.QueueID)),
 		remoting.String("bname", q.BrokerName))...)
 }
@@ -61,16 +62,16 @@ func (c *Client) Members(ctx context.Context, topic, group string) ([]string, er
 }
 
 // Offset returns the group's stored offset for a queue. Only [ErrNoOffset] means that there is none.
-func (c *Client) Offset(ctx context.Context, q Queue, group string) (int64, error) {
+func (c *Client) Offset(ctx context.Context, q network.Queue, group string) (int64, error) {
 	offset, err := offsetOf(c.callMaster(ctx, q, queueRequest(remoting.QueryConsumerOffset, q, remoting.String("consumerGroup", group))))
-	if e, ok := errors.AsType[*BrokerError](err); ok && e.Code == remoting.QueryNotFound {
+	if e, ok := errors.AsType[*network.BrokerError](err); ok && e.Code == remoting.QueryNotFound {
 		return 0, fmt.Errorf("%w: group %s, queue %v", ErrNoOffset, group, q)
 	}
 	return offset, err
 }
 
 // CommitOffset stores the group's offset for a queue. Unless wait is set, it does not wait for an acknowledgement.
-func (c *Client) CommitOffset(ctx context.Context, q Queue, group string, offset int64, wait bool) error {
+func (c *Client) CommitOffset(ctx context.Context, q network.Queue, group string, offset int64, wait bool) error {
 	req := queueRequest(remoting.UpdateConsumerOffset, q, remoting.String("consumerGroup", group), remoting.Int("commitOffset", offset))
 	if wait {
 		_, err := c.callMaster(ctx, q, req)
@@ -84,24 +85,24 @@ func (c *Client) CommitOffset(ctx context.Context, q Queue, group string, offset
 }
 
 // MaxOffset returns the offset that the queue's next message will have.
-func (c *Client) MaxOffset(ctx context.Context, q Queue) (int64, error) {
+func (c *Client) MaxOffset(ctx context.Context, q network.Queue) (int64, error) {
 	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMaxOffset, q)))
 }
 
 // MinOffset returns the offset of the queue's first message.
-func (c *Client) MinOffset(ctx context.Context, q Queue) (int64, error) {
+func (c *Client) MinOffset(ctx context.Context, q network.Queue) (int64, error) {
 	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMinOffset, q)))
 }
 
 // OffsetAt returns the broker's offset for ms (Unix milliseconds). A 5.x broker finds the first message stored at or
 // after that time. Older brokers find the nearest message.
-func (c *Client) OffsetAt(ctx context.Context, q Queue, ms int64) (int64, error) {
+func (c *Client) OffsetAt(ctx context.Context, q network.Queue, ms int64) (int64, error) {
 	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.SearchOffsetByTimestamp, q, remoting.Int("timestamp", ms))))
 }
 
 // OffsetSince returns the offset of the first message stored at or after ms, or the queue's end. It pulls one message
 // for the group, because [Client.OffsetAt] may find the message before that time.
-func (c *Client) OffsetSince(ctx context.Context, q Queue, group string, ms int64) (int64, error) {
+func (c *Client) OffsetSince(ctx context.Context, q network.Queue, group string, ms int64) (int64, error) {
 	offset, err := c.OffsetAt(ctx, q, ms)
 	if err != nil {
 		return 0, err
@@ -111,7 +112,7 @@ func (c *Client) OffsetSince(ctx context.Context, q Queue, group string, ms int6
 		remoting.String("consumerGroup", group), remoting.Int("queueOffset", offset), remoting.Int("maxMsgNums", 1),
 		remoting.Int("sysFlag", carriesExpression), remoting.String("subscription", "*"), remoting.String("expressionType", "TAG"),
 		remoting.Int("subVersion", 0), remoting.Int("commitOffset", 0), remoting.Int("suspendTimeoutMillis", 0)))
-	if e, ok := errors.AsType[*BrokerError](err); ok {
+	if e, ok := errors.AsType[*network.BrokerError](err); ok {
 		switch e.Code {
 		case remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved:
 			return offset, nil

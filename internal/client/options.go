@@ -2,8 +2,6 @@ package client
 
 import (
 	"cmp"
-	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,10 +10,9 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // ErrOptions is matched by all errors about invalid options.
@@ -24,70 +21,8 @@ var ErrOptions = errors.New("client options")
 // DefaultInstance is a placeholder. The client replaces it with a name made of the process id and the time.
 const DefaultInstance = "DEFAULT"
 
-// Options configure a [Client]. NameServers or AddressServer is required. Other zero fields select their defaults.
-type Options struct {
-	// NameServers lists the host:port of each name server. Java: namesrvAddr; see [ParseNameServers].
-	NameServers []string
-	// AddressServer is the URL of a page that lists the name servers. The client reads it at startup and every two minutes.
-	// Java: rocketmq.namesrv.domain.
-	AddressServer string
-	// InstanceName distinguishes clients on one machine. Default: the process id and the time. A non-empty Unit is appended
-	// to the client id. Java: instanceName, unitName.
-	InstanceName, Unit string
-	// KeepInstanceName keeps the name DEFAULT, so that a broadcast consumer finds its offsets after a restart.
-	KeepInstanceName bool
-	// IP is the address used in client and message ids. Default: the first non-loopback address, or 127.0.0.1.
-	IP netip.Addr
-	// Namespace is a prefix for topics and groups, as in NS%T. Java: namespace.
-	Namespace string
-
-	// RouteEvery and HeartbeatEvery are the intervals of route refreshes and heartbeats. Default 30 s each. A newly
-	// discovered broker gets a heartbeat at once. Java: pollNameServerInterval, heartbeatBrokerInterval.
-	RouteEvery, HeartbeatEvery time.Duration
-	// CallTimeout limits each internal request, such as a route lookup. Default 3 s. Java: mqClientApiTimeout.
-	CallTimeout time.Duration
-
-	// TLS, if not nil, encrypts every connection. Java: tls.enable.
-	TLS *tls.Config
-	// Credentials, if not nil, sign every request. Java: AclClientRPCHook.
-	Credentials *Credentials
-	// Hooks are called in order for every request and response. Java: RPCHook.
-	Hooks []RPCHook
-	// Dial makes a connection. Default: TCP.
-	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// ConnectTimeout limits connecting. Default 3 s.
-	ConnectTimeout time.Duration
-	// Idle is the time without traffic after which a connection is closed. Default 120 s.
-	Idle time.Duration
-	// MaxAsync and MaxOneway limit such requests in flight. Default 65 535 each. Java: com.rocketmq.remoting.clientAsyncSemaphoreValue,
-	// com.rocketmq.remoting.clientOnewaySemaphoreValue.
-	MaxAsync, MaxOneway int
-	// SocketBuffer is the size of each socket's buffers, bytes. Default: the system's. Java: com.rocketmq.remoting.socket.sndbuf.size.
-	SocketBuffer int
-	// MaxBody limits the decompressed size of a received body, in bytes. Default 64 MiB.
-	MaxBody int
-	// Logger receives route changes and errors, never a line per message. Default: discard.
-	Logger *slog.Logger
-}
-
-// Credentials sign requests for a broker that checks them.
-type Credentials = remoting.Credentials
-
-// RPCHook observes a client's requests. Its methods may be called from many goroutines.
-type RPCHook interface {
-	// BeforeRequest may change the request's fields; it is signed afterwards.
-	BeforeRequest(addr string, req *remoting.Command)
-	// AfterResponse is called for each response.
-	AfterResponse(addr string, req, resp *remoting.Command)
-}
-
-// ParseNameServers splits a list of host:port separated by semicolons, commas or white space.
-func ParseNameServers(list string) []string {
-	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(";, \t\r\n", r) })
-}
-
-func (o *Options) withDefaults() (Options, error) {
-	var d Options
+func withDefaults(o *network.ClientOptions) (network.ClientOptions, error) {
+	var d network.ClientOptions
 	if o != nil {
 		d = *o
 	}
@@ -113,9 +48,6 @@ func (o *Options) withDefaults() (Options, error) {
 			errs = append(errs, fmt.Errorf("%s is negative", v.name))
 		}
 	}
-	if slices.Contains(d.Hooks, nil) {
-		errs = append(errs, errors.New("a hook is nil"))
-	}
 	d.NameServers = slices.Clone(d.NameServers)
 	d.RouteEvery = cmp.Or(d.RouteEvery, 30*time.Second)
 	d.HeartbeatEvery = cmp.Or(d.HeartbeatEvery, 30*time.Second)
@@ -134,8 +66,8 @@ func (o *Options) withDefaults() (Options, error) {
 	return d, nil
 }
 
-// id returns ip@instance[@unit].
-func (o *Options) id() string {
+// idOf returns ip@instance[@unit].
+func idOf(o *network.ClientOptions) string {
 	id := o.IP.String() + "@" + o.InstanceName
 	if o.Unit != "" {
 		id += "@" + o.Unit

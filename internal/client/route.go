@@ -17,29 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/network"
 )
-
-// Queue is one queue of a topic.
-type Queue struct {
-	Topic, BrokerName string
-	QueueID           int32
-}
-
-// String returns topic@broker:queue.
-func (q Queue) String() string {
-	return q.Topic + "@" + q.BrokerName + ":" + strconv.Itoa(int(q.QueueID))
-}
-
-// Compare orders queues by topic, broker name and queue id.
-func (q Queue) Compare(other Queue) int {
-	if n := strings.Compare(q.Topic, other.Topic); n != 0 {
-		return n
-	}
-	if n := strings.Compare(q.BrokerName, other.BrokerName); n != 0 {
-		return n
-	}
-	return int(q.QueueID) - int(other.QueueID)
-}
 
 // Route lists a topic's brokers and queues. It is immutable.
 type Route struct {
@@ -47,7 +26,7 @@ type Route struct {
 	Data  *route.Topic
 	// Write lists the writable queues of brokers with a live master, sorted by broker name and queue id. An order
 	// configuration replaces that list. Read lists the readable queues.
-	Write, Read []Queue
+	Write, Read []network.Queue
 	// Fallback is true if the topic does not exist yet and the route was derived from the default topic.
 	Fallback bool
 }
@@ -84,15 +63,15 @@ func newRoute(topic string, data *route.Topic) *Route {
 	return r
 }
 
-func (r *Route) appendQueues(to []Queue, broker string, n int64) []Queue {
+func (r *Route) appendQueues(to []network.Queue, broker string, n int64) []network.Queue {
 	for id := range min(n, maxQueues-int64(len(to))) {
-		to = append(to, Queue{r.Topic, broker, int32(id)})
+		to = append(to, network.Queue{Topic: r.Topic, BrokerName: broker, QueueID: int32(id)})
 	}
 	return to
 }
 
 // ordered parses "broker:count;broker:count". It includes brokers that are down, so that keys keep their queues.
-func (r *Route) ordered(conf string) (queues []Queue) {
+func (r *Route) ordered(conf string) (queues []network.Queue) {
 	for item := range strings.SplitSeq(conf, ";") {
 		broker, count, _ := strings.Cut(item, ":")
 		if n, err := strconv.ParseInt(strings.TrimSpace(count), 10, 32); err == nil {

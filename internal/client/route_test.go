@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/mqtest"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestManyCallersShareOneLookUp(t *testing.T) {
@@ -22,12 +23,12 @@ func TestManyCallersShareOneLookUp(t *testing.T) {
 		n := mqtest.New(t)
 		names := n.ServeNames("ns1:9876")
 		names.Set("T", 4, "b", brokerB, "a", brokerA)
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		var all sync.WaitGroup
 		for range 100 {
 			all.Go(func() {
 				r, err := c.Route(t.Context(), "T", nil)
-				if err != nil || len(r.Write) != 8 || r.Write[0] != (client.Queue{Topic: "T", BrokerName: "a"}) {
+				if err != nil || len(r.Write) != 8 || r.Write[0] != (network.Queue{Topic: "T", BrokerName: "a"}) {
 					t.Errorf("%v %v", r, err)
 				}
 			})
@@ -48,7 +49,7 @@ func TestUnknownTopicGetsTheDefaultTopicsRouteUntilItIsKnown(t *testing.T) {
 		n := mqtest.New(t)
 		names := n.ServeNames("ns1:9876")
 		names.Set("TBW102", 8, "a", brokerA)
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		require.NoError(t, c.RegisterProducer("PG", &member{}))
 		_, err := c.Route(t.Context(), "T", nil)
 		require.ErrorIs(t, err, client.ErrNoRoute)
@@ -81,10 +82,10 @@ func TestOnlyWritableQueuesOfBrokersWithAMasterAreWritten(t *testing.T) {
 				{BrokerName: "c", Addrs: map[int64]string{0: "10.0.0.3:10911"}},
 			},
 		})
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		r, err := c.Route(t.Context(), "T", nil)
 		require.NoError(t, err)
-		require.Equal(t, []client.Queue{{Topic: "T", BrokerName: "a"}, {Topic: "T", BrokerName: "a", QueueID: 1}}, r.Write)
+		require.Equal(t, []network.Queue{{Topic: "T", BrokerName: "a"}, {Topic: "T", BrokerName: "a", QueueID: 1}}, r.Write)
 		require.Len(t, r.Read, 3)
 		_, err = c.Master("b")
 		require.ErrorIs(t, err, client.ErrNoBroker)
@@ -103,9 +104,9 @@ func TestAnOrderConfigurationIsTheQueueList(t *testing.T) {
 			Queues:    []route.QueueData{{BrokerName: "a", ReadQueueNums: 8, WriteQueueNums: 8, Perm: 6}},
 			Brokers:   []route.BrokerData{{BrokerName: "a", Addrs: map[int64]string{0: brokerA}}},
 		})
-		r, err := newClient(t, n, client.Options{}).Route(t.Context(), "T", nil)
+		r, err := newClient(t, n, network.ClientOptions{}).Route(t.Context(), "T", nil)
 		require.NoError(t, err)
-		require.Equal(t, []client.Queue{{"T", "b\u3000", 0}, {"T", "a", 0}, {"T", "a", 1}}, r.Write)
+		require.Equal(t, []network.Queue{{"T", "b\u3000", 0}, {"T", "a", 0}, {"T", "a", 1}}, r.Write)
 	})
 }
 
@@ -116,7 +117,7 @@ func TestNameServersAreTakenInTurn(t *testing.T) {
 		names.Set("T", 1, "a", brokerA)
 		n.ServeNames("ns2:9876").Refuse(remoting.SystemError) // 5.x in its first seconds
 		n.Silence("ns1:9876", true)
-		c := newClient(t, n, client.Options{NameServers: client.ParseNameServers("ns1:9876;ns2:9876;ns3:9876")})
+		c := newClient(t, n, network.ClientOptions{NameServers: network.ParseNameServers("ns1:9876;ns2:9876;ns3:9876")})
 		_, err := c.Route(t.Context(), "T", nil)
 		require.NoError(t, err)
 		before := n.Dials("ns1:9876")
@@ -126,7 +127,7 @@ func TestNameServersAreTakenInTurn(t *testing.T) {
 		n.Kill("ns3:9876")
 		_, err = c.Refresh(t.Context(), "T")
 		require.ErrorIs(t, err, client.ErrNoNameServer)
-		e, ok := errors.AsType[*client.BrokerError](err)
+		e, ok := errors.AsType[*network.BrokerError](err)
 		require.True(t, ok)
 		require.Equal(t, remoting.SystemError, e.Code)
 	})
@@ -140,13 +141,13 @@ func TestANameServerWithoutRoutesHidesNoTopicThatAnotherKnows(t *testing.T) {
 		n.ServeNames("ns2:9876").Set("T", 1, "a", brokerA)
 		n.Silence("ns3:9876", true)
 		for range 20 { // the first server is chosen at random
-			c := newClient(t, n, client.Options{NameServers: []string{"ns1:9876", "ns2:9876"}})
+			c := newClient(t, n, network.ClientOptions{NameServers: []string{"ns1:9876", "ns2:9876"}})
 			_, err := c.Route(t.Context(), "T", nil)
 			require.NoError(t, err)
 			_, err = c.Route(t.Context(), "U", nil)
 			require.ErrorIs(t, err, client.ErrNoRoute)
 		}
-		c := newClient(t, n, client.Options{NameServers: []string{"ns1:9876", "ns3:9876"}})
+		c := newClient(t, n, network.ClientOptions{NameServers: []string{"ns1:9876", "ns3:9876"}})
 		for range 2 { // at the second look-up the server that answers is the first to be asked
 			_, err := c.Route(t.Context(), "U", nil)
 			require.ErrorIs(t, err, client.ErrNoRoute)
@@ -162,7 +163,7 @@ func TestACallersEndDoesNotEndTheLookUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mqtest.New(t)
 		n.Silence("ns1:9876", true)
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		began := time.Now()
@@ -190,7 +191,7 @@ func TestABrokerThatLeftAllRoutesIsDisconnected(t *testing.T) {
 			}
 			return req.Reply(remoting.Success)
 		}))
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		require.NoError(t, c.RegisterProducer("PG", &member{}))
 		_, err := c.Route(t.Context(), "T", nil)
 		require.NoError(t, err)
@@ -210,7 +211,7 @@ func TestARefusedConnectionHasRoutesLookedUpAtOnce(t *testing.T) {
 		n := mqtest.New(t)
 		names := n.ServeNames("ns1:9876")
 		names.Set("T", 1, "a", brokerA)
-		c := newClient(t, n, client.Options{HeartbeatEvery: time.Hour})
+		c := newClient(t, n, network.ClientOptions{HeartbeatEvery: time.Hour})
 		require.NoError(t, c.RegisterProducer("PG", &member{}))
 		_, err := c.Route(t.Context(), "T", nil)
 		require.NoError(t, err)
@@ -238,7 +239,7 @@ func TestABrokerThatWasLostIsLookedForMoreOften(t *testing.T) {
 		var seen requests
 		n.Serve(brokerA, seen.handler(brokerA, nil))
 		n.Serve(brokerB, seen.handler(brokerB, nil))
-		c := newClient(t, n, client.Options{})
+		c := newClient(t, n, network.ClientOptions{})
 		m := &member{data: client.ConsumerData{Group: "CG"}}
 		require.NoError(t, c.RegisterConsumer("CG", m))
 		_, err := c.Route(t.Context(), "T", nil)
@@ -267,7 +268,7 @@ func TestAHungNameServerLeavesTimeForTheNext(t *testing.T) {
 		n.Silence("ns2:9876", true)
 		n.ServeNames("ns3:9876").Set("T", 1, "a", brokerA)
 		for range 30 { // the first server is chosen at random
-			c := newClient(t, n, client.Options{NameServers: []string{"ns1:9876", "ns2:9876", "ns3:9876"}})
+			c := newClient(t, n, network.ClientOptions{NameServers: []string{"ns1:9876", "ns2:9876", "ns3:9876"}})
 			_, err := c.Route(t.Context(), "T", nil)
 			require.NoError(t, err)
 		}

@@ -18,10 +18,10 @@ import (
 func tracedStore(t testing.TB) tree {
 	t.Helper()
 	log := record(0, "body", "UNIQ_KEY", "ID1")
-	for _, c := range []trace.Context{
-		{Kind: trace.SubBefore, Time: 1700000000200, Region: "r", Group: "CG", RequestID: "q", Beans: []trace.Bean{{MessageID: "ID1", RetryTimes: 1}}},
-		{Kind: trace.SubAfter, Time: 1700000000300, Group: "CG", RequestID: "q", Cost: 7, Success: true, Beans: []trace.Bean{{MessageID: "ID1"}}},
-		{Kind: trace.Pub, Time: 1699999999999, Region: "r", Group: "PG", Cost: 3, Success: true, Beans: []trace.Bean{{Topic: "TopicA", MessageID: "ID1", StoreHost: "10.0.0.1:10911", BodyLength: 4, OffsetID: "x"}}},
+	for _, c := range []trace.Record{
+		{Kind: trace.SubBefore, Time: 1700000000200, Region: "r", Group: "CG", RequestID: "q", MessageID: "ID1", RetryTimes: 1},
+		{Kind: trace.SubAfter, Time: 1700000000300, Group: "CG", RequestID: "q", Cost: 7, Success: true, MessageID: "ID1"},
+		{Kind: trace.Pub, Time: 1699999999999, Region: "r", Group: "PG", Cost: 3, Success: true, Topic: "TopicA", MessageID: "ID1", StoreHost: "10.0.0.1:10911", BodyLength: 4, OffsetID: "x"},
 	} {
 		body := c.AppendTo(nil)
 		p, err := message.NewProperties("KEYS", "ID1")

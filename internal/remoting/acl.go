@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/text/words"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Names of the ext fields for a signature.
@@ -26,15 +27,9 @@ const fieldUniqueKeyQuery = "_UNIQUE_KEY_QUERY"
 // ErrSignature is the class of errors in the signature of a request.
 var ErrSignature = errors.New("signature refused")
 
-// Credentials sign requests as the ACL hook of the Java client does.
-type Credentials struct {
-	AccessKey, SecretKey string
-	// SecurityToken is sent and signed if it is not empty.
-	SecurityToken string
-}
-
-// Sign adds the access key and the signature to c. Fields and body must not change afterwards.
-func (k *Credentials) Sign(c *Command) {
+// Sign adds the access key and the signature to c, as the ACL hook of the Java client does.
+// Fields and body must not change afterwards.
+func Sign(c *Command, k *network.Credentials) {
 	c.Fields.Set(FieldAccessKey, k.AccessKey)
 	if k.SecurityToken != "" {
 		c.Fields.Set(FieldSecurityToken, k.SecurityToken)

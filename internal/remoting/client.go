@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // ClientOptions configure a [Client]. The zero value, and nil, mean the defaults below.
@@ -22,7 +24,7 @@ type ClientOptions struct {
 	// Handler answers requests from servers (39, 40, 220, …). Without it they are refused.
 	Handler Handler
 	// Credentials, if not nil, sign every request.
-	Credentials *Credentials
+	Credentials *network.Credentials
 	// OnClose is called after a connection has ended.
 	OnClose func(addr string, c *Conn)
 	// ConnectTimeout limits the time for connecting, including the wait for another goroutine that connects to the same
@@ -284,7 +286,7 @@ func (c *Client) sign(req *Command) *Command {
 	}
 	r := *req
 	r.Fields = append(make(Fields, 0, len(req.Fields)+3), req.Fields...)
-	c.opts.Credentials.Sign(&r)
+	Sign(&r, c.opts.Credentials)
 	return &r
 }
 

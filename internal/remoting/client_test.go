@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // async is Async with a function for a waiter.
@@ -148,13 +149,13 @@ func TestRequestsAreSignedAndCheckedOverTheWire(t *testing.T) {
 		req := remoting.NewRequest(1, remoting.String("topic", "T"))
 		req.Body = []byte("body")
 		for _, tt := range []struct {
-			credentials *remoting.Credentials
+			credentials *network.Credentials
 			want        string
 		}{
-			{&remoting.Credentials{AccessKey: "me", SecretKey: "secret"}, ""},
-			{&remoting.Credentials{AccessKey: "me", SecretKey: "secret", SecurityToken: "tok"}, ""},
-			{&remoting.Credentials{AccessKey: "me", SecretKey: "wrong"}, "does not fit"},
-			{&remoting.Credentials{AccessKey: "you", SecretKey: "secret"}, `no account for access key "you"`},
+			{&network.Credentials{AccessKey: "me", SecretKey: "secret"}, ""},
+			{&network.Credentials{AccessKey: "me", SecretKey: "secret", SecurityToken: "tok"}, ""},
+			{&network.Credentials{AccessKey: "me", SecretKey: "wrong"}, "does not fit"},
+			{&network.Credentials{AccessKey: "you", SecretKey: "secret"}, `no account for access key "you"`},
 			{nil, "no access key"},
 		} {
 			c := newClient(t, p, remoting.ClientOptions{Credentials: tt.credentials})

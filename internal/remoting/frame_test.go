@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // frame builds a frame from its parts, with lengths that may lie.
@@ -210,7 +211,7 @@ func ExampleAppendFrame() {
 
 func ExampleCredentials_Sign() {
 	req := remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", "TopicA"))
-	(&remoting.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"}).Sign(req)
+	remoting.Sign(req, &network.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"})
 	fmt.Println(remoting.Verify(req, func(string) (string, bool) { return "12345678", true }))
 	req.Fields.Set("topic", "TopicB")
 	fmt.Println(remoting.Verify(req, func(string) (string, bool) { return "12345678", true }))

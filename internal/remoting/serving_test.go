@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestNobodyServesAfterTheEnd(t *testing.T) {
@@ -22,11 +23,11 @@ func TestNobodyServesAfterTheEnd(t *testing.T) {
 }
 
 func TestTheModeOfTLSFollowsTheCertificate(t *testing.T) {
-	s, err := (&remoting.TLSSettings{}).Server(nil)
+	s, err := remoting.ServerTLSOf(&network.TLS{}, nil)
 	require.NoError(t, err)
 	require.Nil(t, s.Config)
-	_, err = (&remoting.TLSSettings{Mode: "perhaps"}).Server(nil)
+	_, err = remoting.ServerTLSOf(&network.TLS{Mode: "perhaps"}, nil)
 	require.ErrorContains(t, err, "perhaps")
-	_, err = (&remoting.TLSSettings{CertFile: "absent.pem", KeyFile: "absent.pem"}).Server(nil)
+	_, err = remoting.ServerTLSOf(&network.TLS{CertFile: "absent.pem", KeyFile: "absent.pem"}, nil)
 	require.Error(t, err)
 }

@@ -9,10 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestAModeAloneTurnsTLSOn(t *testing.T) {
-	s, err := (&remoting.TLSSettings{Mode: "enforcing"}).Server(nil)
+	s, err := remoting.ServerTLSOf(&network.TLS{Mode: "enforcing"}, nil)
 	require.NoError(t, err)
 	require.Equal(t, remoting.TLSEnforcing, s.Mode)
 	cert, err := s.Config.GetCertificate(nil)

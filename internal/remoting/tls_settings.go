@@ -8,31 +8,14 @@ import (
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/network"
 )
 
-// TLSSettings are the TLS settings of a server. The zero value means no TLS: connections that start a handshake are closed.
-type TLSSettings struct {
-	// Mode is disabled, permissive (both kinds are accepted) or enforcing. Required client certificates allow only enforcing.
-	// Default: enforcing with them, permissive with a certificate, otherwise disabled. Without a certificate, the other modes
-	// generate a self-signed one. Java: tls.server.mode.
-	Mode string
-	// CertFile and KeyFile are PEM files. They are loaded again after a change. Java: tls.server.certPath,
-	// tls.server.keyPath.
-	CertFile, KeyFile string
-	// TrustFile has the certificates that may sign clients' certificates. It needs ClientAuth, which is none, optional or
-	// require. Java: tls.server.trustCertPath, tls.server.need.client.auth.
-	TrustFile, ClientAuth string
-	// Config, if not nil, is used instead of the files. With GetConfigForClient, it needs Mode.
-	Config *tls.Config
-
-	authClient bool // tls.server.authClient
-}
-
 // TLSProperties returns the settings tls.server.*, which the broker and the name server share.
-func TLSProperties[O any](of func(*O) *TLSSettings) []properties.Setting[O] {
+func TLSProperties[O any](of func(*O) *network.TLS) []properties.Setting[O] {
 	need := properties.Text("tls.server.need.client.auth", func(o *O) *string { return &of(o).ClientAuth })
-	need.Get = func(o *O) string { return of(o).clientAuth() }
-	authClient := properties.Bool("tls.server.authClient", false, func(o *O) *bool { return &of(o).authClient })
+	need.Get = func(o *O) string { return clientAuthOf(of(o)) }
+	authClient := properties.Bool("tls.server.authClient", false, func(o *O) *bool { return &of(o).AuthClient })
 	authClient.Get = nil
 	return []properties.Setting[O]{
 		properties.Text("tls.server.mode", func(o *O) *string { return &of(o).Mode }),
@@ -44,24 +27,24 @@ func TLSProperties[O any](of func(*O) *TLSSettings) []properties.Setting[O] {
 	}
 }
 
-// clientAuth returns ClientAuth with its default.
-func (t *TLSSettings) clientAuth() string {
-	if t.authClient {
+// clientAuthOf returns ClientAuth with its default.
+func clientAuthOf(t *network.TLS) string {
+	if t.AuthClient {
 		return cmp.Or(t.ClientAuth, "require")
 	}
 	return t.ClientAuth
 }
 
 // requiresCertificates reports whether the handshake admits only clients with a certificate.
-func (t *TLSSettings) requiresCertificates() (bool, error) {
-	auth, err := clientAuth(t.clientAuth())
+func requiresCertificates(t *network.TLS) (bool, error) {
+	auth, err := clientAuth(clientAuthOf(t))
 	asked := auth == tls.RequireAndVerifyClientCert
 	switch {
 	case err != nil:
 		return false, fmt.Errorf("tls.server.need.client.auth: %w", err)
-	case t.authClient && auth == tls.NoClientCert:
+	case t.AuthClient && auth == tls.NoClientCert:
 		return false, errors.New("tls.server.authClient=true checks nothing with tls.server.need.client.auth=none: set that to require, or remove one")
-	case t.TrustFile != "" && t.clientAuth() == "":
+	case t.TrustFile != "" && clientAuthOf(t) == "":
 		return false, errors.New("tls.server.trustCertPath (TrustFile) alone checks no client: add tls.server.need.client.auth=require (ClientAuth), or none")
 	case t.Config == nil:
 		return asked, nil
@@ -75,8 +58,8 @@ func (t *TLSSettings) requiresCertificates() (bool, error) {
 
 // TLSModeOf returns the mode that t means, or unset if t has neither a mode nor a certificate. It reads no file.
 // It refuses settings that ask for client certificates, and would still serve a client without one.
-func TLSModeOf(t *TLSSettings, unset TLSMode) (TLSMode, error) {
-	required, err := t.requiresCertificates()
+func TLSModeOf(t *network.TLS, unset TLSMode) (TLSMode, error) {
+	required, err := requiresCertificates(t)
 	switch {
 	case err != nil:
 		return 0, err
@@ -95,12 +78,12 @@ func TLSModeOf(t *TLSSettings, unset TLSMode) (TLSMode, error) {
 	return mode, err
 }
 
-// Server returns the settings in the form that a [Server] needs. An error names the file or the mode.
-func (t *TLSSettings) Server(log *slog.Logger) (s ServerTLS, err error) {
+// ServerTLSOf returns the settings in the form that a [Server] needs. An error names the file or the mode.
+func ServerTLSOf(t *network.TLS, log *slog.Logger) (s ServerTLS, err error) {
 	if s.Mode, err = TLSModeOf(t, TLSDisabled); err != nil {
 		return s, err
 	}
-	files := CertificateFiles{CertFile: t.CertFile, KeyFile: t.KeyFile, TrustFile: t.TrustFile, ClientAuth: t.clientAuth(), Logger: log}
+	files := CertificateFiles{CertFile: t.CertFile, KeyFile: t.KeyFile, TrustFile: t.TrustFile, ClientAuth: clientAuthOf(t), Logger: log}
 	switch {
 	case t.Config != nil:
 		s.Config = t.Config

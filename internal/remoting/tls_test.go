@@ -21,6 +21,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func slowly(p *testport.Pipe) func(context.Context, string) (net.Conn, error) {
@@ -92,8 +93,8 @@ func TestRequiredCertificatesKeepPlainClientsOut(t *testing.T) {
 	files := writeCertificate(t, t.TempDir(), 1)
 	files.TrustFile = files.CertFile
 	bubble(t, func(t *testing.T) {
-		settings := remoting.TLSSettings{CertFile: files.CertFile, KeyFile: files.KeyFile, TrustFile: files.TrustFile, ClientAuth: "require"}
-		encryption, err := settings.Server(nil)
+		settings := network.TLS{CertFile: files.CertFile, KeyFile: files.KeyFile, TrustFile: files.TrustFile, ClientAuth: "require"}
+		encryption, err := remoting.ServerTLSOf(&settings, nil)
 		require.NoError(t, err)
 		certified, err := files.ClientConfig()
 		require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/latency"
+	"github.com/rocketstore/rocketstore/internal/wire/latency"
 )
 
 // Key identifies a flow: the messages sent to a topic, pulled by a group, or sent back by a group.

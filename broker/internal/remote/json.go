@@ -4,11 +4,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // appendQueue appends the JSON of a Java MessageQueue of this broker.
@@ -17,25 +18,12 @@ func (x *call) appendQueue(text []byte, q names.Queue) []byte {
 }
 
 func appendBrokerQueue(text []byte, q meta.BrokerQueue) []byte {
-	o := fastjson.OpenObject(text)
-	o.Text("brokerName", q.Broker)
-	o.Int("queueId", int64(q.ID))
-	o.Text("topic", q.Topic)
-	return o.Close()
+	return route.AppendQueue(text, network.Queue{Topic: q.Topic, BrokerName: q.Broker, QueueID: q.ID})
 }
 
-func readQueue(r *fastjson.Reader) (q meta.BrokerQueue) {
-	r.Object(func(key string) {
-		switch key {
-		case "topic":
-			q.Topic = strings.Clone(r.Text())
-		case "brokerName":
-			q.Broker = strings.Clone(r.Text())
-		case "queueId":
-			q.ID = r.Int32()
-		}
-	})
-	return q
+func readQueue(r *fastjson.Reader) meta.BrokerQueue {
+	q := route.ReadQueue(r)
+	return meta.BrokerQueue{Topic: q.Topic, ID: q.QueueID, Broker: q.BrokerName}
 }
 
 // queueKey begins a member of an object whose keys are MessageQueue objects, as the Java tools expect.

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/message"
@@ -150,7 +151,7 @@ func (t *timeline) addTraces(ctx context.Context, id string, o TraceOptions, rep
 				report(finding.Finding{Kind: finding.BadFile, Severity: finding.Warning, File: file, Offset: offset, Text: err.Error()})
 				continue
 			}
-			if len(c.Beans) > 0 && slices.Contains(strings.Split(c.Beans[0].MessageID, ","), id) {
+			if traces.IsAbout(&c, id) {
 				t.addTrace(&r, &c)
 			}
 		}
@@ -159,17 +160,16 @@ func (t *timeline) addTraces(ctx context.Context, id string, o TraceOptions, rep
 }
 
 // addTrace adds the event of one trace entry.
-func (t *timeline) addTrace(r *read.LogRecord, c *trace.Context) {
-	b := &c.Beans[0]
+func (t *timeline) addTrace(r *read.LogRecord, c *trace.Record) {
 	outcome := "failure"
 	if c.Success {
 		outcome = "success"
 	}
 	switch c.Kind {
 	case trace.Pub:
-		t.add(c.Time, "sent", r, "by group %s to %s on %s, %d bytes, %d ms, %s", c.Group, b.Topic, b.StoreHost, b.BodyLength, c.Cost, outcome)
+		t.add(c.Time, "sent", r, "by group %s to %s on %s, %d bytes, %d ms, %s", c.Group, c.Topic, c.StoreHost, c.BodyLength, c.Cost, outcome)
 	case trace.SubBefore:
-		t.add(c.Time, "consuming", r, "group %s, attempt %d, request %s", c.Group, b.RetryTimes+1, c.RequestID)
+		t.add(c.Time, "consuming", r, "group %s, attempt %d, request %s", c.Group, c.RetryTimes+1, c.RequestID)
 	case trace.SubAfter:
 		ms := c.Time
 		if ms == 0 {
@@ -177,7 +177,7 @@ func (t *timeline) addTrace(r *read.LogRecord, c *trace.Context) {
 		}
 		t.add(ms, "consumed", r, "%s, %d ms, request %s", outcome, c.Cost, c.RequestID)
 	case trace.EndTransaction:
-		t.add(c.Time, "transaction", r, "group %s says %s, asked: %v", c.Group, b.State, b.FromCheck)
+		t.add(c.Time, "transaction", r, "group %s says %s, asked: %v", c.Group, c.State, c.FromCheck)
 	case trace.Recall:
 		t.add(c.Time, "recalled", r, "by group %s, %s", c.Group, outcome)
 	}

@@ -23,7 +23,8 @@ func TestEachMethodWithAContextHasARow(t *testing.T) {
 			methods = append(methods, name)
 		}
 	}
-	internal := methodsWithContext(t, "internal/assembly") // those that replication relies on have rows too
+	methods = append(methods, "trace.Dispatcher.Start", "trace.Dispatcher.Shutdown") // of producer.NewDispatcher
+	internal := methodsWithContext(t, "internal/assembly")                           // those that replication relies on have rows too
 	var named []string
 	for _, r := range allRows() {
 		name, _, _ := strings.Cut(r.name, " ")

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -36,9 +37,6 @@ var producerRows = []row{
 	{"producer.Producer.Oneway", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
 		return p.Oneway(ctx, m)
 	})},
-	{"producer.Producer.OnewayTo", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
-		return p.OnewayTo(ctx, m, queue)
-	})},
 	{"producer.Producer.OnewaySelect", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
 		return p.OnewaySelect(ctx, m, producer.ByKey, 1)
 	})},
@@ -47,6 +45,9 @@ var producerRows = []row{
 	})},
 	{"producer.Producer.AsyncTo", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
 		return outcomeOf(func(done producer.Callback) error { return p.AsyncTo(ctx, m, queue, done) })
+	})},
+	{"producer.Producer.AsyncInOrder", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
+		return outcomeOf(func(done producer.Callback) error { return p.AsyncInOrder(ctx, m, nil, nil, done) })
 	})},
 	{"producer.Producer.AsyncSelect", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
 		return outcomeOf(func(done producer.Callback) error { return p.AsyncSelect(ctx, m, producer.ByKey, 1, done) })
@@ -57,19 +58,12 @@ var producerRows = []row{
 	{"producer.Producer.SendInTransaction", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
 		return errOf(p.SendInTransaction(ctx, m, nil))
 	})},
-	{"producer.Producer.SendInTransactionBy", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
-		return errOf(p.SendInTransactionBy(ctx, m, committer{}.Execute, nil))
-	})},
-	{"producer.Producer.SendInTransactionBy whose context ends in the local transaction", records, inCluster(func(c *cluster) trial {
-		p := c.startProducer(producer.Options{})
+	{"producer.Producer.SendInTransaction whose context ends in the local transaction", records, inCluster(func(c *cluster) trial {
+		p := c.startProducer(producer.Options{Listener: committer{}})
 		return does(func(ended context.Context) error {
 			ctx, cancel := context.WithCancel(c.t.Context())
 			defer cancel()
-			execute := func(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
-				cancel()
-				return producer.Commit, nil
-			}
-			_, err := p.SendInTransactionBy(ctx, newMessage("T", "d"), execute, nil)
+			_, err := p.SendInTransaction(ctx, newMessage("T", "d"), cancel)
 			if err != nil {
 				return err
 			}
@@ -111,7 +105,7 @@ var producerRows = []row{
 		c.must(p.Async(c.t.Context(), newMessage("T", "d"), func(_ producer.Result, err error) { outcome <- err }))
 		return does(p.Shutdown, func() bool { return c.isShutDown(p) && errors.Is(<-outcome, producer.ErrClosed) })
 	})},
-	{"producer.AsyncDispatcher.Start", waits, inCluster(func(c *cluster) trial {
+	{"trace.Dispatcher.Start", waits, inCluster(func(c *cluster) trial {
 		d := c.newDispatcher()
 		d.Append(traceOf("sent"))
 		return does(d.Start, func() bool {
@@ -119,16 +113,7 @@ var producerRows = []row{
 			return c.hasText(traceTopic, "sent")()
 		})
 	})},
-	{"producer.AsyncDispatcher.Flush", waits, inCluster(func(c *cluster) trial {
-		d := c.newDispatcher()
-		c.must(d.Start(c.t.Context()))
-		d.Append(traceOf("sent"))
-		return does(func(ctx context.Context) error {
-			d.Flush(ctx)
-			return nil
-		}, c.hasText(traceTopic, "sent"))
-	})},
-	{"producer.AsyncDispatcher.Shutdown", records, inCluster(func(c *cluster) trial {
+	{"trace.Dispatcher.Shutdown", records, inCluster(func(c *cluster) trial {
 		d := c.newDispatcher()
 		c.must(d.Start(c.t.Context()))
 		d.Append(traceOf("sent"))
@@ -167,15 +152,15 @@ func (c *cluster) newProducer(o producer.Options) *producer.Producer {
 func (c *cluster) startProducer(o producer.Options) *producer.Producer {
 	p := c.newProducer(o)
 	c.must(p.Start(c.t.Context()))
-	c.must(errOf(p.Client().Route(c.t.Context(), "T", nil)))
-	p.Client().Heartbeat(c.t.Context())
+	c.must(errOf((*client.Client)(p.Client()).Route(c.t.Context(), "T", nil)))
+	(*client.Client)(p.Client()).Heartbeat(c.t.Context())
 	synctest.Wait()
 	return p
 }
 
 func (c *cluster) isShutDown(p *producer.Producer) bool {
 	_, err := p.Send(c.t.Context(), newMessage("T", "late"))
-	return errors.Is(err, producer.ErrClosed) && !p.Client().Connected(brokerAddr)
+	return errors.Is(err, producer.ErrClosed) && !(*client.Client)(p.Client()).Connected(brokerAddr)
 }
 
 // answerRequests starts a consumer that replies to the messages of the topic Questions.
@@ -194,16 +179,16 @@ func (c *cluster) answerRequests(p *producer.Producer) {
 
 const traceTopic = "Traces"
 
-func (c *cluster) newDispatcher() *producer.AsyncDispatcher {
+func (c *cluster) newDispatcher() trace.Dispatcher {
 	c.createTopic(traceTopic)
-	d, err := producer.NewAsyncDispatcher("p", producer.TraceOptions{Topic: traceTopic, ClientOptions: new(c.clientOptions())})
+	d, err := producer.NewDispatcher(&producer.Options{Group: "p", TraceTopic: traceTopic, ClientOptions: c.clientOptions()})
 	c.must(err)
 	c.t.Cleanup(func() { c.must(d.Shutdown(context.Background())) })
 	return d
 }
 
-func traceOf(id string) *trace.Context {
-	return &trace.Context{Kind: trace.Pub, Beans: []trace.Bean{{Topic: "T", MessageID: id}}}
+func traceOf(id string) trace.Record {
+	return trace.Record{Kind: trace.Pub, Topic: "T", MessageID: id}
 }
 
 // ignoreSends is a broker that never answers a send.
@@ -217,7 +202,10 @@ func ignoreSends(_ context.Context, _ *remoting.Conn, req *remoting.Command) *re
 // committer commits each transaction, but does not answer checks.
 type committer struct{}
 
-func (committer) Execute(context.Context, *message.Message, producer.Result, any) (producer.TransactionState, error) {
+func (committer) Execute(_ context.Context, _ *message.Message, _ producer.Result, arg any) (producer.TransactionState, error) {
+	if cancel, ok := arg.(context.CancelFunc); ok {
+		cancel()
+	}
 	return producer.Commit, nil
 }
 

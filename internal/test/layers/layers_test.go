@@ -15,7 +15,7 @@ import (
 // import any. "." is the root package; any other name includes the packages beneath it.
 var layers = []string{
 	"internal/sys internal/format/layout",
-	"internal/text message dialect trace",
+	"internal/text message dialect trace network",
 	"mappedfile config",
 	"internal/format commitlog consumequeue index txstate redolog timerlog compactlog",
 	"internal/state recovery",

@@ -136,10 +136,13 @@ func batchOf(messages ...record) record {
 	return flagged(msg("Orders", string(b), "UNIQ_KEY=X,INNER_NUM=2"), message.FlagInnerBatch|message.FlagNeedUnwrap)
 }
 
-func tracesOf(topic, keys string, beans ...trace.Bean) record {
+func tracesOf(topic, keys string, records ...trace.Record) record {
 	var b []byte
 	for _, kind := range []trace.Kind{trace.Pub, trace.SubBefore, trace.SubAfter, trace.EndTransaction} {
-		b = (&trace.Context{Kind: kind, Beans: beans}).AppendTo(b)
+		for _, r := range records {
+			r.Kind = kind
+			b = r.AppendTo(b)
+		}
 	}
 	return msg(topic, string(b), "KEYS="+keys)
 }
@@ -148,7 +151,7 @@ func TestSharedRecordsKeepTheOtherMessages(t *testing.T) {
 	alice, bob := msg("Orders", "a secret", "KEYS=alice all,UNIQ_KEY=A"), msg("Orders", "public", "KEYS=bob all,UNIQ_KEY=B")
 	traced := func(topic, key, all string) record {
 		return tracesOf(topic, "A "+key+" all B bob",
-			trace.Bean{Topic: "Orders", MessageID: "A", Keys: key + " " + all}, trace.Bean{Topic: "Orders", MessageID: "B", Keys: "bob all"})
+			trace.Record{Topic: "Orders", MessageID: "A", Keys: key + " " + all}, trace.Record{Topic: "Orders", MessageID: "B", Keys: "bob all"})
 	}
 	for i, tt := range []struct {
 		where        string
@@ -172,8 +175,8 @@ func TestSharedRecordsKeepTheOtherMessages(t *testing.T) {
 }
 
 func TestTraceLinesGoIfAsterisksDoNotFit(t *testing.T) {
-	other := trace.Bean{Topic: "Orders", MessageID: "B", Keys: "one of all"}
-	r := tracesOf(names.TraceTopic, "A B", trace.Bean{Topic: "Orders", MessageID: "A", Keys: other.Keys}, other)
+	other := trace.Record{Topic: "Orders", MessageID: "B", Keys: "one of all"}
+	r := tracesOf(names.TraceTopic, "A B", trace.Record{Topic: "Orders", MessageID: "A", Keys: other.Keys}, other)
 	var packed bytes.Buffer
 	w, _ := zlib.NewWriterLevel(&packed, zlib.BestCompression)
 	_, _ = w.Write(r.Body)
@@ -304,7 +307,7 @@ func TestTermsLeaveOutWhatIsNegated(t *testing.T) {
 // FuzzLog puts any bytes between two messages, which must stay as they are.
 func FuzzLog(f *testing.F) {
 	alice := msg("Orders", "alice", "KEYS=alice,UNIQ_KEY=A")
-	f.Add(encode(alice, batchOf(alice), tracesOf(names.TraceTopic, "alice", trace.Bean{MessageID: "A", Keys: "alice"})))
+	f.Add(encode(alice, batchOf(alice), tracesOf(names.TraceTopic, "alice", trace.Record{MessageID: "A", Keys: "alice"})))
 	f.Add(encode(flagged(alice, message.FlagCompressed), alice)[:230])
 	f.Add(encode(alice)[:110])
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -23,7 +23,7 @@ type traces struct {
 
 // traceLine is one event. Its slices alias the body.
 type traceLine struct {
-	trace.Bean
+	trace.Record
 	text, keys []byte
 }
 
@@ -56,7 +56,7 @@ func parseTrace(in *piece) *traces {
 			if err != nil && len(t.lines) == 0 && string(r.Topic) != names.TraceTopic {
 				return nil
 			}
-			line := traceLine{Bean: c.Beans[0], text: text}
+			line := traceLine{Record: c, text: text}
 			if line.Keys != "" {
 				line.keys = bytes.Split(text, []byte{1})[keysField(text)]
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Send carries out a request on each master that the name servers know, or on those of one cluster or broker name.
@@ -77,6 +78,6 @@ func sendTo(ctx context.Context, c *client.Client, addr string, r *Request, rema
 }
 
 func hasCode(err error, code int32) bool {
-	refusal, ok := errors.AsType[*client.BrokerError](err)
+	refusal, ok := errors.AsType[*network.BrokerError](err)
 	return ok && refusal.Code == code
 }

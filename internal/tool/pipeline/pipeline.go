@@ -118,7 +118,7 @@ func (s *Sender) window(list []*message.Message) []*message.Message {
 
 // KeepsOrder reports whether all brokers of a topic are known to be ours. Those store the sends of a connection in order.
 func KeepsOrder(p *producer.Producer, topic string) bool {
-	c := p.Client()
+	c := (*client.Client)(p.Client())
 	r := c.Cached(topic)
 	if r == nil || len(r.Write) == 0 {
 		return false
@@ -128,7 +128,7 @@ func KeepsOrder(p *producer.Producer, topic string) bool {
 			continue
 		}
 		addr, err := c.Master(q.BrokerName)
-		if err != nil || !client.IsOurs(c, addr) {
+		if err != nil || !c.IsOurs(addr) {
 			return false
 		}
 	}
@@ -182,7 +182,7 @@ func (s *Sender) sendTogether(ctx context.Context, window []*message.Message) ([
 	var answers sync.WaitGroup
 	defer answers.Wait()
 	var failed atomic.Bool
-	outcomes, inOrder := make([]Outcome, len(window)), client.InOrder(context.WithoutCancel(ctx))
+	outcomes, lasting := make([]Outcome, len(window)), context.WithoutCancel(ctx)
 	for i, m := range window {
 		err := s.Pace(ctx)
 		if err != nil || failed.Load() {
@@ -193,28 +193,19 @@ func (s *Sender) sendTogether(ctx context.Context, window []*message.Message) ([
 			break
 		}
 		answers.Add(1)
-		s.start(inOrder, m, func(r producer.Result, err error) {
+		done := func(r producer.Result, err error) {
 			outcomes[i] = OutcomeOf(r, err)
 			if outcomes[i].Err != nil {
 				failed.Store(true)
 			}
 			answers.Done()
-		})
+		}
+		err = s.Producer.AsyncInOrder(lasting, m, s.Select, m.QueueID, done)
+		if err != nil {
+			done(producer.Result{}, err)
+		}
 	}
 	return outcomes, nil
-}
-
-// start begins a send, and always calls done.
-func (s *Sender) start(ctx context.Context, m *message.Message, done producer.Callback) {
-	var err error
-	if s.Select == nil {
-		err = s.Producer.Async(ctx, m, done)
-	} else {
-		err = s.Producer.AsyncSelect(ctx, m, s.Select, m.QueueID, done)
-	}
-	if err != nil {
-		done(producer.Result{}, err)
-	}
 }
 
 func (s *Sender) sendAlone(ctx context.Context, m *message.Message) Outcome {

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -82,7 +83,7 @@ func (b *Brokers) check(ctx context.Context, m *message.Message, sent *pipeline.
 
 // send takes a group's first retry to a broker of the original topic. The retry topic has no route until that broker creates it.
 func (b *Brokers) send(ctx context.Context, m *message.Message) (producer.Result, error) {
-	c := b.Producer.Client()
+	c := (*client.Client)(b.Producer.Client())
 	if isRetry(m.Topic) {
 		lookUp, cancel := context.WithTimeout(ctx, b.Timeout)
 		defer cancel()
@@ -108,7 +109,7 @@ func (b *Brokers) storedTopic(ctx context.Context, sent *producer.Result) (strin
 	ctx, cancel := context.WithTimeout(ctx, b.Timeout)
 	defer cancel()
 	req := remoting.NewRequest(remoting.ViewMessageByID, remoting.Int("offset", at), remoting.String("topic", sent.Queue.Topic))
-	resp, err := b.Producer.Client().Do(ctx, sent.Broker, req)
+	resp, err := (*client.Client)(b.Producer.Client()).Do(ctx, sent.Broker, req)
 	if err != nil {
 		return "", err
 	}

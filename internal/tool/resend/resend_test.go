@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -180,9 +181,9 @@ func connect(t *testing.T, cluster *rocketstoretest.Cluster, group string) *rese
 	t.Cleanup(func() { require.NoError(t, p.Shutdown(context.Background())) })
 	create := remoting.NewRequest(remoting.CreateSubscriptionGroup)
 	create.Body = []byte(`{"groupName":"` + group + `"}`)
-	_, err = p.Client().Do(ctx, cluster.BrokerAddr(), create)
+	_, err = (*client.Client)(p.Client()).Do(ctx, cluster.BrokerAddr(), create)
 	require.NoError(t, err)
-	return &resend.Brokers{Producer: p, Select: producer.ByRandom, Timeout: time.Minute, Pace: context.Context.Err}
+	return &resend.Brokers{Producer: p, Select: producer.ByKey, Timeout: time.Minute, Pace: context.Context.Err}
 }
 
 // The walk is ahead of the brokers, also in the archives.

@@ -55,7 +55,7 @@ func (r *Record) waitsUntil() (due int64, level string) {
 
 // haveTimers reports whether the brokers of a topic are ours or RocketMQ 5.
 func (s *Sender) haveTimers(ctx context.Context, topic string) (bool, error) {
-	c := s.Producer.Client()
+	c := (*client.Client)(s.Producer.Client())
 	route, err := c.Route(ctx, topic, nil)
 	if errors.Is(err, producer.ErrNoRoute) {
 		route, err = c.Route(ctx, names.AutoCreateTopic, nil)
@@ -72,7 +72,7 @@ func (s *Sender) haveTimers(ctx context.Context, topic string) (bool, error) {
 			return false, err
 		}
 		c.Meet(ctx, addr, c.Options().CallTimeout)
-		if !client.IsOurs(c, addr) && c.Version(addr) < remoting.Version500 {
+		if !c.IsOurs(addr) && c.Version(addr) < remoting.Version500 {
 			return false, nil
 		}
 	}

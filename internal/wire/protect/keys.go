@@ -13,32 +13,23 @@ import (
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
-// Files names the credentials for a protected port. Set one field; the zero value means no protection.
-type Files struct {
-	// SecretFile holds one line of at least 32 random characters, the same on all sides. Further lines of the form
-	// "accept SECRET" admit peers with another secret while the secret is changed. Setting: haSecretFile.
-	SecretFile string
-	// TLSDir holds the PEM files ca.crt, tls.crt and tls.key. Every certificate that ca.crt has signed is admitted.
-	// The last two files are read again after a change. Setting: haTLSDir.
-	TLSDir string
-}
-
 // Advice tells an operator how to protect the port of a group.
-const Advice = "give all members haSecretFile=FILE with one secret from `openssl rand -hex 32`, or haTLSDir=FOLDER; in Go, set a Protection"
+const Advice = "give all members haSecretFile=FILE with one secret from `openssl rand -hex 32`, or haTLSDir=FOLDER; in Go, set a network.Protection"
 
 // Keys are loaded credentials.
 type Keys struct {
-	files          Files
+	files          network.Protection
 	server, client *tls.Config
 }
 
 // Load reads credentials. It returns nil if f names none. log receives reloads of a certificate, and may be nil.
-func Load(f Files, log *slog.Logger) (*Keys, error) {
+func Load(f network.Protection, log *slog.Logger) (*Keys, error) {
 	k := &Keys{files: f}
 	switch {
-	case f == Files{}:
+	case f == network.Protection{}:
 		return nil, nil
 	case f.SecretFile != "" && f.TLSDir != "":
 		return nil, errors.New("both a secret (haSecretFile) and certificates (haTLSDir) are set: keep one")

@@ -18,17 +18,19 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/network"
 )
 
 const oldSecret, newSecret = "0123456789abcdef0123456789abcdef", "fedcba9876543210fedcba9876543210"
 
-func secretFile(t *testing.T, text string) Files {
+func secretFile(t *testing.T, text string) network.Protection {
 	file := filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	return Files{SecretFile: file}
+	return network.Protection{SecretFile: file}
 }
 
-func load(t *testing.T, f Files) *Keys {
+func load(t *testing.T, f network.Protection) *Keys {
 	k, err := Load(f, nil)
 	require.NoError(t, err)
 	return k
@@ -55,7 +57,7 @@ func authority(t *testing.T) func(change func(*x509.Certificate)) *Keys {
 		save("ca.crt", "CERTIFICATE")(x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey))
 		save("tls.crt", "CERTIFICATE")(x509.CreateCertificate(rand.Reader, leaf, ca, key.Public(), caKey))
 		save("tls.key", "PRIVATE KEY")(x509.MarshalPKCS8PrivateKey(key))
-		return load(t, Files{TLSDir: dir})
+		return load(t, network.Protection{TLSDir: dir})
 	}
 }
 
@@ -133,7 +135,7 @@ func TestASecretGivesTheSameKeyHoweverItIsSaved(t *testing.T) {
 }
 
 func TestBadCredentialsAreRefusedWithoutShowingTheSecret(t *testing.T) {
-	for want, f := range map[string]Files{
+	for want, f := range map[string]network.Protection{
 		"holds only the secret":           secretFile(t, "\n"),
 		"line 1: the secret is too short": secretFile(t, oldSecret[:31]+"\r\n"),
 		"line 2: the secret is too short": secretFile(t, oldSecret+"\naccept x"),

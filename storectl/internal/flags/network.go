@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/replica"
 )
@@ -55,13 +56,13 @@ func (n *Network) AddTo(cmd *cobra.Command) {
 
 // ClientOptions returns the name servers and credentials. The secret key may come from the environment.
 func (n *Network) ClientOptions() producer.ClientOptions {
-	o := producer.ClientOptions{NameServers: producer.ParseNameServers(n.NameServers), TLS: n.trust.config}
+	o := producer.ClientOptions{NameServers: network.ParseNameServers(n.NameServers), TLS: n.trust.config}
 	if n.AccessKey != "" {
 		secret := n.SecretKey
 		if secret == "" {
 			secret = os.Getenv("ROCKETSTORE_SECRET_KEY")
 		}
-		o.Credentials = &producer.Credentials{AccessKey: n.AccessKey, SecretKey: secret}
+		o.Credentials = &network.Credentials{AccessKey: n.AccessKey, SecretKey: secret}
 	}
 	return o
 }

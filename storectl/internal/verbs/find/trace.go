@@ -10,9 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
+	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -73,8 +75,8 @@ counts messages. --topic names the topic of the traces, so choose a topic with -
 }
 
 // findTrace queries the brokers for a message's trace.
-func findTrace(ctx context.Context, o producer.ClientOptions, topic, id string, limit int, begin int64) (*trace.Timeline, error) {
-	c, err := producer.NewClient(&o)
+func findTrace(ctx context.Context, o producer.ClientOptions, topic, id string, limit int, begin int64) (*traces.Timeline, error) {
+	c, err := client.New(&o)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +87,7 @@ func findTrace(ctx context.Context, o producer.ClientOptions, topic, id string, 
 	if err != nil && len(messages) == 0 {
 		return nil, err
 	}
-	var records []trace.Context
+	var records []trace.Record
 	for _, m := range messages {
 		for r, err := range trace.Decode(m.Body) {
 			if err == nil { // an unreadable record must not hide the others
@@ -93,11 +95,11 @@ func findTrace(ctx context.Context, o producer.ClientOptions, topic, id string, 
 			}
 		}
 	}
-	return trace.NewTimeline(id, records), nil
+	return traces.NewTimeline(id, records), nil
 }
 
 // showTrace prints a timeline.
-func showTrace(a *cli.App, t *trace.Timeline, topic string) error {
+func showTrace(a *cli.App, t *traces.Timeline, topic string) error {
 	if t.Empty() {
 		a.Missing(fmt.Errorf("no trace of message %s in topic %s", t.ID, topic))
 		return nil
@@ -107,7 +109,7 @@ func showTrace(a *cli.App, t *trace.Timeline, topic string) error {
 	}
 	all := slices.Concat(t.Sends, t.Ends, t.Recalls)
 	for _, c := range t.Consumes {
-		for _, half := range []*trace.Context{c.Before, c.After} {
+		for _, half := range []*trace.Record{c.Before, c.After} {
 			if half != nil {
 				all = append(all, *half)
 			}
@@ -122,8 +124,7 @@ func showTrace(a *cli.App, t *trace.Timeline, topic string) error {
 }
 
 // traceRow returns the JSON row of a trace record.
-func traceRow(c *trace.Context) any {
-	b := &c.Beans[0]
+func traceRow(c *trace.Record) any {
 	return struct {
 		Kind          string `json:"kind"`
 		Time          int64  `json:"time"`
@@ -140,8 +141,8 @@ func traceRow(c *trace.Context) any {
 		FromCheck     bool   `json:"fromCheck,omitempty"`
 		TransactionID string `json:"transactionId,omitempty"`
 	}{
-		c.Kind.String(), c.Time, c.Group, b.Topic, b.MessageID, b.OffsetID, b.StoreHost, c.Cost, c.Success, c.RequestID, b.RetryTimes, b.State,
-		b.FromCheck, b.TransactionID,
+		c.Kind.String(), c.Time, c.Group, c.Topic, c.MessageID, c.OffsetID, c.StoreHost, c.Cost, c.Success, c.RequestID, c.RetryTimes, c.State,
+		c.FromCheck, c.TransactionID,
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -37,7 +38,7 @@ type brokerFlags struct {
 	backupURL           string
 	upload              buckets.Upload
 	peers               flags.Peers
-	protection          broker.Protection
+	protection          network.Protection
 	election, startTime time.Duration
 }
 
@@ -189,7 +190,7 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 		return nil, errors.New("--self and --election-timeout go with --peers")
 	}
 	o.HAProtection = cmp.Or(f.protection, o.HAProtection)
-	guardsPort := len(o.HAAllowed) > 0 || o.HAProtection != broker.Protection{}
+	guardsPort := len(o.HAAllowed) > 0 || o.HAProtection != network.Protection{}
 	if guardsPort && len(o.Peers) == 0 { // without a group, these settings can only mean the HA port
 		if _, err := o.SetProperties(fmt.Sprint("haListenPort=", o.HAPort)); err != nil { // unlike o.HA, it yields to haEnable=false
 			return nil, err

@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/producer"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
@@ -303,7 +303,7 @@ func (c *consuming) poll(ctx context.Context, p *consumer.Puller) error {
 // accessDenied reports whether a broker's access rules refused a request. No response code identifies that case, so it
 // looks for the words of our broker, of RocketMQ 4.x and of RocketMQ 5.x.
 func accessDenied(err error) bool {
-	refused, ok := errors.AsType[*producer.BrokerError](err)
+	refused, ok := errors.AsType[*network.BrokerError](err)
 	phrases := []string{"not permitted", "signature refused", "AclException", "has no permission"}
 	return ok && slices.ContainsFunc(phrases, func(words string) bool {
 		return strings.Contains(refused.Remark, words)

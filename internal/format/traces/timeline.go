@@ -1,15 +1,14 @@
-package trace
+package traces
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/trace"
 )
 
 // Timeline holds the records about one message, in the order of their times.
@@ -17,20 +16,20 @@ type Timeline struct {
 	// ID is the message's unique id.
 	ID string
 	// Sends are the message's Pub records. There are several if it was sent again.
-	Sends []Context
+	Sends []trace.Record
 	// Ends are the decisions on the message's transaction.
-	Ends []Context
+	Ends []trace.Record
 	// Consumes are the calls of listeners.
 	Consumes []Consume
 	// Recalls are requests to take a timed message back.
-	Recalls []Context
+	Recalls []trace.Record
 }
 
 // Consume is one call of a listener with the message.
 type Consume struct {
 	// Before and After are the two records of the call. One may be missing, because trace messages may be lost or not
 	// written yet.
-	Before, After *Context
+	Before, After *trace.Record
 }
 
 // Group returns the consumer group, or "" if no record has it.
@@ -54,7 +53,7 @@ func (c *Consume) began() int64 {
 
 // NewTimeline selects the records of one message. A record that occurs twice, as after a resend of the trace message,
 // counts once.
-func NewTimeline(id string, records []Context) *Timeline {
+func NewTimeline(id string, records []trace.Record) *Timeline {
 	t := &Timeline{ID: id}
 	pairs := map[string]*Consume{}
 	var order []string
@@ -62,25 +61,25 @@ func NewTimeline(id string, records []Context) *Timeline {
 	for i := range records {
 		c := &records[i]
 		text := string(c.AppendTo(nil))
-		if !c.tellsOf(id) || seen[text] {
+		if !IsAbout(c, id) || seen[text] {
 			continue
 		}
 		seen[text] = true
 		switch c.Kind {
-		case Pub:
+		case trace.Pub:
 			t.Sends = append(t.Sends, *c)
-		case EndTransaction:
+		case trace.EndTransaction:
 			t.Ends = append(t.Ends, *c)
-		case Recall:
+		case trace.Recall:
 			t.Recalls = append(t.Recalls, *c)
-		case SubBefore, SubAfter:
+		case trace.SubBefore, trace.SubAfter:
 			p := pairs[c.RequestID]
 			if p == nil {
 				p = &Consume{}
 				pairs[c.RequestID] = p
 				order = append(order, c.RequestID)
 			}
-			if c.Kind == SubBefore {
+			if c.Kind == trace.SubBefore {
 				p.Before = c
 			} else {
 				p.After = c
@@ -90,16 +89,12 @@ func NewTimeline(id string, records []Context) *Timeline {
 	for _, request := range order {
 		t.Consumes = append(t.Consumes, *pairs[request])
 	}
-	byTime := func(a, b Context) int { return cmp.Compare(a.Time, b.Time) }
+	byTime := func(a, b trace.Record) int { return cmp.Compare(a.Time, b.Time) }
 	slices.SortStableFunc(t.Sends, byTime)
 	slices.SortStableFunc(t.Ends, byTime)
 	slices.SortStableFunc(t.Recalls, byTime)
 	slices.SortStableFunc(t.Consumes, func(a, b Consume) int { return cmp.Compare(a.began(), b.began()) })
 	return t
-}
-
-func (c *Context) tellsOf(id string) bool {
-	return len(c.Beans) > 0 && slices.Contains(strings.Split(c.Beans[0].MessageID, ","), id)
 }
 
 // Empty reports whether there are no records about the message.
@@ -112,17 +107,17 @@ func (t *Timeline) WriteText(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "message %s\n", t.ID)
 	for i := range t.Sends {
-		s, bean := &t.Sends[i], &t.Sends[i].Beans[0]
+		s := &t.Sends[i]
 		fmt.Fprintf(&b, "%s  sent         group %s to topic %s on %s, %d bytes, %d ms, %s, %s, offset id %s\n", clock(s.Time),
-			s.Group, bean.Topic, bean.StoreHost, bean.BodyLength, s.Cost, bean.Type, outcome(s.Success), bean.OffsetID)
+			s.Group, s.Topic, s.StoreHost, s.BodyLength, s.Cost, typeName(s.Type), outcome(s.Success), s.OffsetID)
 	}
 	for i := range t.Ends {
-		e, bean := &t.Ends[i], &t.Ends[i].Beans[0]
+		e := &t.Ends[i]
 		by := "by the producer"
-		if bean.FromCheck {
+		if e.FromCheck {
 			by = "after a check"
 		}
-		fmt.Fprintf(&b, "%s  transaction  group %s, %s %s\n", clock(e.Time), e.Group, bean.State, by)
+		fmt.Fprintf(&b, "%s  transaction  group %s, %s %s\n", clock(e.Time), e.Group, e.State, by)
 	}
 	for i := range t.Recalls {
 		fmt.Fprintf(&b, "%s  recalled     group %s, %s\n", clock(t.Recalls[i].Time), t.Recalls[i].Group, outcome(t.Recalls[i].Success))
@@ -137,7 +132,7 @@ func (t *Timeline) WriteText(w io.Writer) error {
 func (c *Consume) line() string {
 	retry, end := 0, "no end known"
 	if c.Before != nil {
-		retry = c.Before.Beans[0].RetryTimes
+		retry = c.Before.RetryTimes
 	}
 	if c.After != nil {
 		end = fmt.Sprintf("%d ms, %s", c.After.Cost, outcome(c.After.Success))
@@ -153,41 +148,3 @@ func outcome(success bool) string {
 }
 
 func clock(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05.000") }
-
-// String returns the name of the type.
-func (t MessageType) String() string {
-	switch t {
-	case Normal:
-		return "normal"
-	case Half:
-		return "half"
-	case Commit:
-		return "commit"
-	case Delay:
-		return "delay"
-	}
-	return fmt.Sprintf("type %d", int(t))
-}
-
-// View is the trace of one message in the form that some consoles show.
-type View struct {
-	MessageID      string `json:"msgId"`
-	Topic          string `json:"topic"`
-	BornHost       string `json:"bornHost"`
-	StoreHost      string `json:"storeHost"`
-	BornTimestamp  int64  `json:"bornTimestamp"`
-	StoreTimestamp int64  `json:"storeTimestamp"`
-	CostTime       int64  `json:"costTime"`
-}
-
-// JSON returns the [View] of a stored message and its timeline, which has the cost of its last send.
-func (t *Timeline) JSON(m *message.Received) ([]byte, error) {
-	v := View{
-		MessageID: m.ID(), Topic: m.Topic, BornHost: m.BornHost.String(), StoreHost: m.StoreHost.String(),
-		BornTimestamp: m.BornTimestamp, StoreTimestamp: m.StoreTimestamp,
-	}
-	if n := len(t.Sends); n > 0 {
-		v.CostTime = t.Sends[n-1].Cost
-	}
-	return json.Marshal(v)
-}

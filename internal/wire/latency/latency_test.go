@@ -6,7 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/sys/latency"
+	"github.com/rocketstore/rocketstore/internal/wire/latency"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 func TestLatenciesFallIntoBucketsOfTwofoldWidth(t *testing.T) {
@@ -27,7 +28,7 @@ func TestLatenciesFallIntoBucketsOfTwofoldWidth(t *testing.T) {
 }
 
 func TestAPercentileIsTheBoundOfItsBucket(t *testing.T) {
-	var l latency.Histogram
+	var l network.Latencies
 	l[3], l[20] = 99, 1
 	require.Equal(t, 8*time.Microsecond, l.Percentile(0.5))
 	require.Equal(t, 8*time.Microsecond, l.Percentile(0.989))
