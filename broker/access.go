@@ -14,25 +14,20 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // aclSetting returns aclEnable. It is empty if nobody has decided, so that a printed file does not decide either.
 func aclSetting() setting {
-	s := properties.Bool("aclEnable", false, func(o *Options) *bool { return &o.ACL })
-	return setting{Name: s.Name, Get: func(o *Options) string {
+	s := decision("aclEnable", func(o *Options) *bool { return &o.ACL }, func(o *Options) *bool { return &o.NoACL })
+	get := s.Get
+	s.Get = func(o *Options) string {
 		if !o.ACL && !o.NoACL {
 			return ""
 		}
-		return s.Get(o)
-	}, Set: func(o *Options, v string) error {
-		err := s.Set(o, v)
-		if err == nil {
-			o.NoACL = !o.ACL
-		}
-		return err
-	}}
+		return get(o)
+	}
+	return s
 }
 
 // wantsRules reports whether an option asks for access control.

@@ -129,7 +129,7 @@ func TestAnAccountWithADeniedTopicReadsTracesOnlyByName(t *testing.T) {
 	for _, topic := range []string{names.TraceTopic, "Traces"} {
 		withTenants(t, "5.3", func(t *testing.T, w *world) {
 			w.stop()
-			w.opts.TraceTopic, w.opts.TraceTopicName = true, topic
+			w.opts.TraceTopic, w.opts.Tuning().TraceTopicName = true, topic
 			w.start()
 			_, offset := placeOf(w.tenant("stranger").must(sendOf(topic, "trace", "KEYS", "k")))
 			all, lists := allow("Topic:*", "All")+allow("Group:*", "All"), "defaultTopicPerm: SUB, defaultGroupPerm: SUB, topicPerms: "

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
-	"strconv"
 	"time"
 )
 
@@ -63,12 +62,6 @@ func resolve(ctx context.Context, host string) (netip.Addr, error) {
 	return ips[max(i, 0)].Unmap(), nil
 }
 
-// Address returns the host:port to listen on.
-func (o *Options) Address() (string, error) {
-	d, err := o.withDefaults()
-	return net.JoinHostPort(d.BindAddress, strconv.Itoa(max(d.Port, 0))), err
-}
-
 // localAddresses returns the addresses of this machine, or none if the system does not list them.
 func localAddresses() (ips []netip.Addr) {
 	addrs, _ := net.InterfaceAddrs()
@@ -105,7 +98,7 @@ func (o *Options) warnUnreachable(bound, advertised netip.Addr) {
 		}
 	}
 	check("brokerIP1", advertised)
-	if ha, err := netip.ParseAddr(o.AdvertisedHA); err == nil && o.HA && ha != advertised {
+	if ha, err := netip.ParseAddr(o.advertisedHA); err == nil && o.HA && ha != advertised {
 		check("brokerIP2", ha)
 	}
 	for _, addr := range o.NameServers {

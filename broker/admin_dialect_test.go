@@ -91,7 +91,7 @@ func TestRegistrationsCarryTopicAttributes(t *testing.T) {
 		pipe, served := testport.NewPipe(), make(chan error, 1)
 		go func() { served <- server.Serve(t.Context(), pipe) }()
 		o := small("5.3")
-		o.NameServers, o.Client = []string{"one:9876"}, &remoting.ClientOptions{Dial: pipe.Dial}
+		o.NameServers, o.Dial = []string{"one:9876"}, pipe.Dial
 		w := newWorld(t, o)
 		w.peer().admin(remoting.Success, remoting.CreateTopic, "", append(topicFields("T", 1, 1, 6), remoting.String("attributes", "+message.type=FIFO"))...)
 		require.Contains(t, last.Load(), `"T":{"attributes":{"message.type":"FIFO"}`)

@@ -23,7 +23,7 @@ func (p *peer) statsOf(name, key string) string {
 func TestFlowsAreCountedByMinuteHourAndDay(t *testing.T) {
 	longtest.Only(t)
 	o := small("4.9")
-	o.Idle = 100 * time.Hour
+	o.MustSet("serverChannelMaxIdleTimeSeconds", 24*60*60)
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		none := func(name, key string) {
@@ -158,8 +158,8 @@ func TestLagIsNeverNegative(t *testing.T) {
 		w.broker.Store().SetConsumerOffset("T", "CG", 0, 50)
 		require.Contains(t, p.body(remoting.GetConsumeStats, remoting.String("consumerGroup", "CG")), `"brokerOffset":2,"consumerOffset":2,`)
 		require.Contains(t, p.body(remoting.GetBrokerConsumeStats), `"totalDiff":0`)
-		lags, err := w.broker.Lags(t.Context())
+		lags, err := w.broker.Backlogs(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, []broker.Lag{{Group: "CG", Topic: "T"}}, lags)
+		require.Equal(t, []broker.Backlog{{Group: "CG", Topic: "T"}}, lags)
 	})
 }

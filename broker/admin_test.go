@@ -154,7 +154,7 @@ func TestChangedConfigurationOutlivesARestart(t *testing.T) {
 		unknown, err := again.SetProperties(read(file))
 		require.NoError(t, err)
 		require.Equal(t, []string{"flowerColour"}, unknown)
-		require.Equal(t, int32(4), again.Permission)
+		require.Equal(t, int32(4), again.Tuning().Permission)
 		require.True(t, again.NoAutoTopics)
 	})
 }

@@ -24,7 +24,7 @@ func TestTheBrokerAssignsTheQueuesOfAllBrokers(t *testing.T) {
 		var p *peer
 		for i, name := range []string{"b", "a"} {
 			o := small("4.9")
-			o.Name, o.Port, o.NameServers, o.Client = name, 1000+i, []string{"one:9876"}, &remoting.ClientOptions{Dial: n.dial}
+			o.Name, o.Port, o.NameServers, o.Dial = name, 1000+i, []string{"one:9876"}, n.dial
 			p = newWorld(t, o).peer()
 			p.admin(remoting.Success, remoting.CreateTopic, "", topicFields("T", 2, 2, 6)...)
 		}

@@ -45,7 +45,7 @@ func TestNoRequestChangesTheProgressInBatchTrailers(t *testing.T) {
 			require.Equal(t, []string{group}, s.ConsumerGroups(topic), req.Code)
 		}
 		require.NotContains(t, p.call(remoting.Success, remoting.QueryTopicConsumeByWho, "topic", topic), group)
-		lags, err := w.broker.Lags(t.Context())
+		lags, err := w.broker.Backlogs(t.Context())
 		require.NoError(t, err)
 		require.Empty(t, lags)
 	})

@@ -106,7 +106,7 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Broker{opts: opts, sends: admission.NewSends(opts.SendWorkers)}
+	b := &Broker{opts: opts, sends: admission.NewSends(opts.sendWorkers)}
 	b.current.Store(&b.opts)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.core = core.New(b.ctx, &core.Config{
@@ -139,10 +139,10 @@ func (b *Broker) prepare(ctx context.Context, s core.Storage) error {
 	}
 	encryption, err := remoting.ServerTLSOf(&o.TLS, o.Logger)
 	if err == nil {
-		plainSends := o.SendWorkers == 0 && o.Hooks.forCore() == nil
+		plainSends := o.sendWorkers == 0 && o.Hooks.forCore() == nil
 		b.front, err = remote.New(b.ctx, &remote.Options{
 			Core: b.core, Host: host{b}, MaxUnread: o.MaxPullBytes,
-			Server:     remoting.ServerOptions{TLS: encryption, MaxFrame: o.MaxFrame, MaxConns: o.MaxConns, Idle: o.Idle, Logger: o.Logger},
+			Server:     remoting.ServerOptions{TLS: encryption, MaxFrame: o.maxFrame, MaxConns: o.MaxConns, Idle: o.idle, Logger: o.Logger},
 			QuickSends: plainSends && o.Store.Sync.On(o.Store.FS, o.Store.Write) == rocketstore.SyncInterval, Bursts: plainSends,
 		})
 	}
@@ -151,8 +151,8 @@ func (b *Broker) prepare(ctx context.Context, s core.Storage) error {
 	}
 	b.registrar, err = register.New(b.ctx, &register.Options{
 		NameServers: o.NameServers, Client: o.nameServerClient(), Identity: host{b}.Identity, Topics: b.core.Registration(), Serving: &b.serving,
-		Every: o.RegisterEvery, Timeout: o.RegisterTimeout, Compress: o.CompressRegistration, Logger: o.Logger,
-		NoAttributes: o.CompressRegistration && !s.Store.Dialect().ReportsAsV5, // 4.x name servers cannot read them in that form
+		Every: o.registerEvery, Timeout: o.registerTimeout, Compress: o.compressRegistration, Logger: o.Logger,
+		NoAttributes: o.compressRegistration && !s.Store.Dialect().ReportsAsV5, // 4.x name servers cannot read them in that form
 	})
 	if err != nil {
 		return err
@@ -216,9 +216,9 @@ func (b *Broker) startTimers() {
 	b.tasks.Go(b.registrar.Run)
 	b.tasks.Go(func() { b.core.Notify(b.ctx) })
 	b.watchDir()
-	b.every(b.opts.ScanEvery, b.opts.ScanEvery, func() { b.core.CloseSilent(b.opts.ClientTimeout) })
+	b.every(10*time.Second, 10*time.Second, func() { b.core.CloseSilent(b.opts.tuning.ClientTimeout) })
 	if !b.core.Follows() {
-		b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.newSaver())
+		b.every(10*time.Second, b.opts.saveOffsetsEvery, b.newSaver())
 		b.every(time.Second, time.Second, func() { b.core.TendPops(b.ctx) })
 	}
 	b.every(time.Second, time.Second, b.core.Traffic().Tick)

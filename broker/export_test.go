@@ -2,17 +2,20 @@ package broker
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/remote"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Internals exported for tests.
 
 // LockTime is how long a queue stays locked.
-func (b *Broker) LockTime() time.Duration { return b.opts.LockTimeout }
+func (b *Broker) LockTime() time.Duration { return b.opts.tuning.LockTimeout }
 
 // Occupy simulates sends and pull responses in progress.
 func (b *Broker) Occupy(sends, pullBytes int64) {
@@ -25,7 +28,7 @@ func (b *Broker) Occupy(sends, pullBytes int64) {
 	b.front.Responses.Making.Restore(share.Owner{}, pullBytes, false)
 }
 
-// TakeWorker takes a place of Options.SendWorkers until give is called.
+// TakeWorker takes a place of sendMessageThreadPoolNums until give is called.
 func (b *Broker) TakeWorker() (give func()) {
 	b.sends.TakeWorker(nil)
 	return b.sends.FreeWorker
@@ -80,4 +83,18 @@ func (m *Member) UseClosedStore(dir string, f func()) error {
 		f()
 	}
 	return err
+}
+
+// Followers returns the connections to the HA port.
+func (b *Broker) Followers() []remote.Follower { return host{b}.Followers() }
+
+// Tuning returns the settings that have no field.
+func (o *Options) Tuning() *core.Settings { return &o.tuning }
+
+// MustSet applies a setting, and panics if it is refused or unknown.
+func (o *Options) MustSet(name string, value any) {
+	unknown, err := o.SetProperties(fmt.Sprint(name, "=", value))
+	if err != nil || len(unknown) > 0 {
+		panic(fmt.Sprint(name, unknown, err))
+	}
 }

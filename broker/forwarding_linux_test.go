@@ -31,7 +31,7 @@ func formerLeader(t *testing.T) (former, leader *broker.Member) {
 	for i, more := range []string{"- {accessKey: removed, secretKey: secret123, defaultTopicPerm: PUB}\n", "", ""} {
 		o := small("4.9")
 		o.HAProtection = secret
-		o.Store.FS, o.Dir, o.Peers, o.Self, o.Stalled, o.ElectionTimeout = nil, t.TempDir(), peers, peers[i], time.Hour, 2*time.Second
+		o.Store.FS, o.Dir, o.Peers, o.Self, o.Tuning().Stalled, o.ElectionTimeout = nil, t.TempDir(), peers, peers[i], time.Hour, 2*time.Second
 		o.ACL, o.ACLFile = true, filepath.Join(t.TempDir(), "rules.yml")
 		require.NoError(t, os.WriteFile(o.ACLFile, []byte(rules+more), 0o600))
 		m, err := broker.StartMember(t.Context(), &o)

@@ -49,7 +49,7 @@ func TestMembersAreToldOfEachOther(t *testing.T) {
 
 func TestNoticesCanBeSwitchedOff(t *testing.T) {
 	o := small("4.9")
-	o.NoNotify = true
+	o.Tuning().NoNotify = true
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.beat(heartbeat("c", "CG", "CLUSTERING", 1, "T", "*"))

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,7 +35,7 @@ func (m *Member) GRPCAddr() string { return m.opts.grpcPort.addr() }
 
 func grpcSettings() []setting {
 	port := properties.Port("grpcServerPort", func(o *Options) *int { return &o.GRPCPort })
-	lifetime := properties.Time("grpcSignatureLifetimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.GRPCSignatureLifetime })
+	lifetime := properties.Time("grpcSignatureLifetimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.grpcLimits.SignatureLifetime })
 	return []setting{
 		{Name: port.Name, Get: func(o *Options) string {
 			if o.GRPCPort == 0 {
@@ -53,10 +52,10 @@ func grpcSettings() []setting {
 		properties.Text("grpcBindAddress", func(o *Options) *string { return &o.GRPCBindAddress }),
 		properties.Text("grpcEndpoint", func(o *Options) *string { return &o.GRPCEndpoint }),
 		properties.Bool("grpcAutoCreateTopicEnable", false, func(o *Options) *bool { return &o.GRPCAutoTopics }),
-		properties.Number("grpcMaxPendingBytes", 16<<20, 1<<40, func(o *Options) *int64 { return &o.GRPCMaxPending }),
+		properties.Number("grpcMaxPendingBytes", 16<<20, 1<<40, func(o *Options) *int64 { return &o.grpcLimits.MaxPending }),
 		{Name: lifetime.Name, Get: lifetime.Get, Set: func(o *Options, v string) error {
 			if v == "0" {
-				o.GRPCSignatureLifetime = 0
+				o.grpcLimits.SignatureLifetime = 0
 				return nil
 			}
 			return lifetime.Set(o, v)
@@ -67,7 +66,7 @@ func grpcSettings() []setting {
 
 func (o *Options) signatureZones() string {
 	var names []string
-	for _, zone := range o.GRPCSignatureZones {
+	for _, zone := range o.grpcLimits.SignatureZones {
 		names = append(names, zone.String())
 	}
 	return strings.Join(names, ",")
@@ -82,16 +81,13 @@ func (o *Options) setSignatureZones(list string) error {
 		}
 		zones = append(zones, zone)
 	}
-	o.GRPCSignatureZones = zones
+	o.grpcLimits.SignatureZones = zones
 	return nil
 }
 
 func (o *Options) checkGRPC() (errs []error) {
 	if o.GRPC == nil && o.GRPCPort != 0 {
 		errs = append(errs, errors.New("GRPCPort (grpcServerPort) is set, but this program has no gRPC: set Options.GRPC to grpcfront.New()"))
-	}
-	if slices.Contains(o.GRPCSignatureZones, nil) {
-		errs = append(errs, errors.New("GRPCSignatureZones holds nil: want zones such as time.UTC"))
 	}
 	if o.GRPCPort > 65535 {
 		errs = append(errs, fmt.Errorf("gRPC port %d is above 65535", o.GRPCPort))
@@ -219,7 +215,7 @@ func (b *Broker) serveGRPC(ctx context.Context) error {
 		}
 		g.stop = p.Serve(b.ctx, &plug.Broker{
 			Core: b.core, Self: p.public, Fixed: o.GRPCEndpoint != "", InBrokerGroup: b.inBrokerGroup, AutoTopics: o.GRPCAutoTopics,
-			Sites: b.registrar.Sites, ClientTLS: o.NameServerTLS, Limits: plug.Limits{MaxPending: o.GRPCMaxPending, SignatureLifetime: o.GRPCSignatureLifetime, SignatureZones: o.GRPCSignatureZones},
+			Sites: b.registrar.Sites, ClientTLS: o.NameServerTLS, Limits: o.grpcLimits,
 		})
 	})
 	return g.err

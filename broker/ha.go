@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/broker/internal/remote"
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
@@ -30,18 +31,10 @@ func (o *Options) loadHAKeys() (err error) {
 // maxFollowers limits the connections to the HA port.
 const maxFollowers = 64
 
-// Follower is a slave or a live copy that is connected to the HA port.
-type Follower struct {
-	Addr  string
-	Since time.Time
-	// From is the physical offset at which its transfer began. Acknowledged is the last offset that it confirmed, or 0.
-	From, Acknowledged int64
-}
-
 // followers lists the running transfers.
 type followers struct {
 	mu   sync.Mutex // also guards the entries
-	list []*Follower
+	list []*remote.Follower
 }
 
 func (f *followers) locked(change func()) {
@@ -51,22 +44,31 @@ func (f *followers) locked(change func()) {
 }
 
 // Followers returns the connected followers, oldest first.
-func (b *Broker) Followers() (all []Follower) {
-	b.followers.locked(func() {
-		for _, f := range b.followers.list {
+func (h host) Followers() (all []remote.Follower) {
+	h.followers.locked(func() {
+		for _, f := range h.followers.list {
 			all = append(all, *f)
 		}
 	})
 	return all
 }
 
+// fillHA asks for the HA port if the options guard it. Outside a group, those options can mean no other port.
+func (o *Options) fillHA() {
+	guarded := len(o.HAAllowed) > 0 || o.HAProtection != network.Protection{}
+	inGroup := len(o.Peers) > 0 || o.Self != ""
+	if guarded && !inGroup && !o.noHA {
+		o.HA = true
+	}
+}
+
 // listenHA opens the HA port and records the outcome in o.HA and o.HAPort. It returns nil if the port stays closed.
 func listenHA(ctx context.Context, o *Options) net.Listener {
-	if !o.HA {
+	d, _ := o.filled() // New reports invalid options
+	if !d.HA {
 		return nil
 	}
-	o.HA = false
-	d, _ := o.filled() // New reports invalid options
+	o.HA, o.noHA = false, true
 	if d.restrictsClients() && len(d.HAAllowed) == 0 && d.HAProtection == (network.Protection{}) {
 		d.Logger.Warn("the HA port stays closed, because it would bypass the protection of the client port: set haSecretFile, haTLSDir or haAllowedAddresses to open it")
 		return nil
@@ -76,7 +78,7 @@ func listenHA(ctx context.Context, o *Options) net.Listener {
 		d.Logger.Warn("cannot open the HA port, so this broker cannot be followed: set another haListenPort", "err", err)
 		return nil
 	}
-	o.HA, o.HAPort = true, l.Addr().(*net.TCPAddr).Port
+	o.HA, o.noHA, o.HAPort = true, false, l.Addr().(*net.TCPAddr).Port
 	return l
 }
 
@@ -139,7 +141,7 @@ func (b *Broker) allowsFollower(conn net.Conn) bool {
 }
 
 func (b *Broker) feed(conn net.Conn) {
-	all, f := &b.followers, &Follower{Addr: conn.RemoteAddr().String(), Since: time.Now()}
+	all, f := &b.followers, &remote.Follower{Addr: conn.RemoteAddr().String(), Since: time.Now()}
 	err := replica.Feed(b.ctx, b.store, conn, &replica.FeedOptions{
 		Started: func(offset int64) {
 			b.opts.Logger.Info("follower connected", "peer", f.Addr, "offset", offset)
@@ -147,22 +149,12 @@ func (b *Broker) feed(conn net.Conn) {
 		},
 		Acknowledged: func(offset int64) { all.locked(func() { f.Acknowledged = offset }) },
 	})
-	all.locked(func() { all.list = slices.DeleteFunc(all.list, func(other *Follower) bool { return other == f }) })
+	all.locked(func() {
+		all.list = slices.DeleteFunc(all.list, func(other *remote.Follower) bool { return other == f })
+	})
 	if b.ctx.Err() == nil && !errors.Is(err, statesync.ErrSent) {
 		b.opts.Logger.Warn("follower disconnected", "peer", f.Addr, "err", err)
 	}
-}
-
-// haSetting returns haEnable. Its false overrides the settings that ask for the port, in any order.
-func haSetting() setting {
-	s := properties.Bool("haEnable", false, func(o *Options) *bool { return &o.HA })
-	return setting{Name: s.Name, Get: s.Get, Set: func(o *Options, v string) error {
-		err := s.Set(o, v)
-		if err == nil {
-			o.noHA = !o.HA
-		}
-		return err
-	}}
 }
 
 // asksForHA makes a setting open the HA port too. So the settings of a RocketMQ master keep its slaves.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replica"
 )
 
@@ -163,4 +165,26 @@ func TestAProtectedHAPortFeedsOnlyCopiesWithItsSecret(t *testing.T) {
 	require.NoError(t, binary.Write(slave, binary.BigEndian, int64(0)))
 	_, err = slave.Read(make([]byte, 1))
 	require.Error(t, err, "a RocketMQ slave receives nothing")
+}
+
+func TestOptionsThatGuardTheHAPortAskForItOutsideAGroup(t *testing.T) {
+	allowed := []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
+	for name, tt := range map[string]struct {
+		o        broker.Options
+		settings string
+		want     bool
+	}{
+		"nothing":         {},
+		"a list":          {o: broker.Options{HAAllowed: allowed}, want: true},
+		"a secret":        {o: broker.Options{HAProtection: network.Protection{SecretFile: "secret"}}, want: true},
+		"a setting":       {settings: "haTLSDir=folder", want: true},
+		"an explicit no":  {o: broker.Options{HAAllowed: allowed}, settings: "haEnable=false"},
+		"a group's guard": {o: broker.Options{HAAllowed: allowed, Peers: []string{"127.0.0.1:10911"}}},
+	} {
+		_, err := tt.o.SetProperties(tt.settings)
+		require.NoError(t, err, name)
+		text, err := tt.o.Properties()
+		require.NoError(t, err, name)
+		require.Contains(t, text, fmt.Sprintf("haEnable=%t\n", tt.want), name)
+	}
 }

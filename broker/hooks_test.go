@@ -75,7 +75,7 @@ func TestLagIsWhatAGroupHasNotConsumed(t *testing.T) {
 		p.puts("T", "c", "d")
 		time.Sleep(time.Minute)
 		require.Equal(t, remoting.Success, p.put(outgoing{topic: "T", queue: 1, body: "e"}).Code)
-		lags, err := w.broker.Lags(t.Context())
+		lags, err := w.broker.Backlogs(t.Context())
 		require.NoError(t, err)
 		require.Empty(t, lags)
 		commit := func(queue, offset int64) {
@@ -83,14 +83,14 @@ func TestLagIsWhatAGroupHasNotConsumed(t *testing.T) {
 		}
 		commit(0, 2)
 		commit(1, 0)
-		lags, err = w.broker.Lags(t.Context())
+		lags, err = w.broker.Backlogs(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, []broker.Lag{{Group: "CG", Topic: "T", Messages: 3, Oldest: stored.Truncate(time.Millisecond)}}, lags)
+		require.Equal(t, []broker.Backlog{{Group: "CG", Topic: "T", Messages: 3, Unread: 3, Oldest: stored.Truncate(time.Millisecond)}}, lags)
 		commit(0, 4)
 		commit(1, 1)
-		lags, err = w.broker.Lags(t.Context())
+		lags, err = w.broker.Backlogs(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, []broker.Lag{{Group: "CG", Topic: "T"}}, lags)
+		require.Equal(t, []broker.Backlog{{Group: "CG", Topic: "T"}}, lags)
 
 		p.beat(heartbeat("c", "CG", "CLUSTERING", 1, "T", "*"))
 		require.Equal(t, remoting.Success, p.put(outgoing{topic: "%RETRY%CG", body: "dead", reconsume: 17, most: 16}).Code)

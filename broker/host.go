@@ -10,7 +10,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
-	"github.com/rocketstore/rocketstore/broker/internal/remote"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -28,7 +27,7 @@ func (h host) Identity() register.Identity {
 		addr = joinHostPort(o.AdvertisedIP, int(own.Port))
 	}
 	return register.Identity{
-		Cluster: o.Cluster, Name: o.Name, ID: o.ID, Addr: addr, HAAddr: joinHostPort(o.AdvertisedHA, cmp.Or(o.HAPort, int(own.Port)+1)),
+		Cluster: o.Cluster, Name: o.Name, ID: o.ID, Addr: addr, HAAddr: joinHostPort(o.advertisedHA, cmp.Or(o.HAPort, int(own.Port)+1)),
 		GRPC: h.grpc.port.Load().endpoint(),
 	}
 }
@@ -42,13 +41,6 @@ func (h host) QueuesOf(ctx context.Context, topic string) (queues []meta.BrokerQ
 		queues = append(queues, meta.ReadableQueues(d.BrokerName, topic, d.ReadQueueNums, d.Perm)...)
 	}
 	return queues, len(h.opts.NameServers) == 0, err
-}
-
-func (h host) Followers() (all []remote.Follower) {
-	for _, f := range h.Broker.Followers() {
-		all = append(all, remote.Follower(f))
-	}
-	return all
 }
 
 func (h host) Disks() (queues *mappedfile.Usage, logs map[string]mappedfile.Usage) {

@@ -21,27 +21,12 @@ import (
 
 // forCore returns the options that the core applies.
 func (o *Options) forCore() *core.Settings {
-	return &core.Settings{
-		Cluster: o.Cluster, Name: o.Name, Region: o.Region, AdvertisedIP: o.AdvertisedIP, ID: o.ID, Permission: o.Permission,
-
-		DefaultTopicQueues: o.DefaultTopicQueues, NoAutoTopics: o.NoAutoTopics, NoAutoGroups: o.NoAutoGroups,
-		MaxTopics: o.MaxTopics, MaxGroups: o.MaxGroups,
-		NoClusterTopic: o.NoClusterTopic, NoBrokerTopic: o.NoBrokerTopic, NoCompaction: o.noCompaction,
-		TraceTopic: o.TraceTopic, NoTrace: o.NoTrace, TraceTopicName: o.TraceTopicName,
-
-		DefaultMode: o.defaultMode, NoBalancing: o.noBalancing, PopFromEnd: o.popFromEnd, Priority: o.priority,
-
-		SyncMaster: o.SyncMaster, RejectTransactions: o.RejectTransactions, NoTimers: o.NoTimers, NoRecall: o.NoRecall,
-		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, MaxGRPCDelay: o.maxGRPCDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,
-		MaxMessageSize: o.Store.MaxMessageSize, ClientTimeout: o.ClientTimeout, StoreReplies: o.storeReplies,
-
-		Light: core.Light{Reads: o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile, Sends: o.MultiDispatch, Limited: o.lightQuota, MaxQueues: o.maxLight},
-
-		NoPropertyFilter: o.NoPropertyFilter,
-		NoLongPolling:    o.NoLongPolling, NoNotify: o.NoNotify, ShortPolling: o.ShortPolling, LockTimeout: o.LockTimeout,
-		CountInMemory: o.CountInMemory, CountOnDisk: o.CountOnDisk, BytesInMemory: o.BytesInMemory, BytesOnDisk: o.BytesOnDisk,
-		MemoryRatio: o.MemoryRatio, Memory: o.Memory, MaxHeld: o.MaxHeld,
-	}
+	s := o.tuning
+	s.Cluster, s.Name, s.ID, s.AdvertisedIP, s.SyncMaster = o.Cluster, o.Name, o.ID, o.AdvertisedIP, o.SyncMaster
+	s.DefaultTopicQueues, s.NoAutoTopics, s.NoAutoGroups, s.TraceTopic = o.DefaultTopicQueues, o.NoAutoTopics, o.NoAutoGroups, o.TraceTopic
+	s.MaxMessageSize, s.Memory = o.Store.MaxMessageSize, o.Memory
+	s.Light.Reads, s.Light.Sends = o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile, o.MultiDispatch
+	return &s
 }
 
 // remoteSettings returns the table as tools see it: without the private values, and with some fixed ones that mqadmin's

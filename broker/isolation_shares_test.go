@@ -87,7 +87,7 @@ func (h *exhaustion) fillConnections() {
 }
 
 func (h *exhaustion) fillWaitingRoom() {
-	for range h.opts.MaxHeld + 1 {
+	for range h.opts.Tuning().MaxHeld + 1 {
 		req := waitingPull("Own", "Orders", 0)
 		if h.rng.IntN(2) == 0 {
 			req = popWages("consumerGroup=Own", "topic=roll", "pollTime=60000")

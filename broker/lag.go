@@ -10,20 +10,16 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Lag is how far a consumer group is behind on a topic.
-type Lag struct {
+// Backlog is how far a consumer group is behind on a topic.
+type Backlog struct {
 	Group, Topic string
 	// Messages is the number of unfinished messages. The retries that wait in "%RETRY%" + Group count for that topic.
 	Messages int64
 	// Oldest is the store time of the oldest of these messages, or the zero time.
 	Oldest time.Time
-}
-
-// Backlog is a lag with its parts, which are as in [rocketstore.GroupStatus].
-type Backlog struct {
-	Lag
+	// Unread, InFlight and Retrying are the parts of Messages, as in [rocketstore.GroupStatus].
 	Unread, InFlight, Retrying int64
-	// Missed is no part of the lag: retention has taken those messages.
+	// Missed is no part of Messages: retention has taken those.
 	Missed int64
 }
 
@@ -36,19 +32,9 @@ func (b *Broker) Backlogs(ctx context.Context) ([]Backlog, error) {
 	}
 	var list []Backlog
 	for _, s := range all {
-		list = append(list, Backlog{Lag{s.Name, s.Topic, s.Lag(), s.Oldest}, s.Unread, s.InFlight, s.Retrying, s.Missed})
+		list = append(list, Backlog{s.Name, s.Topic, s.Lag(), s.Oldest, s.Unread, s.InFlight, s.Retrying, s.Missed})
 	}
 	return list, nil
-}
-
-// Lags returns the lags of [Broker.Backlogs].
-func (b *Broker) Lags(ctx context.Context) ([]Lag, error) {
-	var lags []Lag
-	all, err := b.Backlogs(ctx)
-	for _, backlog := range all {
-		lags = append(lags, backlog.Lag)
-	}
-	return lags, err
 }
 
 // DeadLetters returns the number of dead letters by group, without those that were redriven.

@@ -13,7 +13,7 @@ import (
 func TestADeletedGroupHasNoLagEvenIfItsOffsetsStay(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		lagging := func() (groups []string) {
-			lags, err := w.broker.Lags(t.Context())
+			lags, err := w.broker.Backlogs(t.Context())
 			require.NoError(t, err)
 			for _, lag := range lags {
 				groups = append(groups, lag.Group)

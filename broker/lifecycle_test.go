@@ -110,7 +110,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		"MaxConns -1 is negative":     func(o *broker.Options) { o.MaxConns = -1 },
 		"port 70000 is above 65535":   func(o *broker.Options) { o.Port = 70000 },
 		"name server":                 func(o *broker.Options) { o.NameServers = []string{"nowhere"} },
-		"permission 1":                func(o *broker.Options) { o.Permission = 1 },
+		"permission 1":                func(o *broker.Options) { o.Tuning().Permission = 1 },
 		"unknown TLS mode":            func(o *broker.Options) { o.TLS.Mode = "perhaps" },
 	} {
 		o := small("4.9")
@@ -188,12 +188,10 @@ func TestPropertiesOfTheOriginal(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"pullMessageThreadPoolNums"}, unknown)
 	require.Equal(t, []string{"a:1", "b:2"}, o.NameServers)
-	require.True(t, o.NoAutoTopics && o.NoLongPolling)
+	require.True(t, o.NoAutoTopics && o.Tuning().NoLongPolling)
 	require.Equal(t, int64(1<<20), o.Store.SegmentSize)
 	require.Equal(t, []int{4, 16}, o.Store.Retention.Hours)
-	addr, err := o.Address()
-	require.NoError(t, err)
-	require.Equal(t, "127.0.0.1:0", addr)
+	require.Negative(t, o.Port)
 	text, err := o.Properties()
 	require.NoError(t, err)
 	require.Contains(t, text, "flushDiskType=SYNC_FLUSH\n")

@@ -92,7 +92,7 @@ func settled(t *testing.T, b *broker.Broker) {
 func TestHeldPullsKeepNothingOfTheirRequests(t *testing.T) {
 	longtest.Only(t)
 	o := small("4.9")
-	o.MaxHeld = 1000
+	o.Tuning().MaxHeld = 1000
 	b := onLoopback(t, o)
 	c := newClient(t)
 	resp, err := c.Call(t.Context(), b.Addr(), outgoing{topic: "T", body: "x"}.request(remoting.SendMessageV2))

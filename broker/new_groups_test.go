@@ -37,10 +37,10 @@ func TestANewGroupSendsAndWritesNothingAboutTheOthers(t *testing.T) {
 		go func() { _ = names.Serve(t.Context(), pipe) }()
 		var sent, replaced atomic.Int64
 		o.Store.FS = faultfs.On(o.Store.FS, faultfs.Rename, faultfs.Count(&replaced))
-		o.NameServers, o.Client = []string{"one:9876"}, &remoting.ClientOptions{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		o.NameServers, o.Dial = []string{"one:9876"}, func(ctx context.Context, addr string) (net.Conn, error) {
 			c, err := pipe.Dial(ctx, addr)
 			return meteredConn{c, &sent}, err
-		}}
+		}
 		asker, err := remoting.NewClient(&remoting.ClientOptions{Dial: pipe.Dial})
 		require.NoError(t, err)
 		w := newWorld(t, o)

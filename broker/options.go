@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -14,23 +15,23 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/plug"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/network"
 )
 
-// DefaultPort is the default for Options.Port.
-const DefaultPort = 10911
-
 // Options configure a [Broker]. Dir is required. For all other fields, the zero value means the default.
+//
+// RocketMQ's settings for tuning, such as maxTopics or enablePropertyFilter, have no field. Set them with [Options.SetProperties].
 type Options struct {
 	// Cluster, Name and ID identify the broker; ID 0 is a master. Default DefaultCluster, the host name, 0. Java:
 	// brokerClusterName, brokerName, brokerId.
@@ -44,16 +45,17 @@ type Options struct {
 	// taken, Start logs a warning and continues.
 	VIP bool
 	// AdvertisedIP is the IP address or host name that clients connect to. Default BindAddress, which then must not be
-	// 0.0.0.0. Java: brokerIP1. AdvertisedHA and HAPort are the address registered for slaves. Default AdvertisedIP and
-	// Port+1. Java: brokerIP2, haListenPort.
-	AdvertisedIP, AdvertisedHA string
-	HAPort                     int
-	knownIP                    netip.Addr // what AdvertisedIP resolved to when a member started
+	// 0.0.0.0. Java: brokerIP1.
+	AdvertisedIP string
+	knownIP      netip.Addr // what AdvertisedIP resolved to when a member started
 	// HA makes Start listen on HAPort, where slaves and live copies read the whole log. If the port is taken, Start logs
 	// a warning and continues. With ACL, Hooks.Before or enforced TLS, it opens only if HAProtection or HAAllowed is set.
-	// Setting: haEnable, which defaults to true if brokerRole or haListenPort is set.
+	// Outside a group, either of those also asks for the port. Setting: haEnable, which defaults to true if brokerRole or
+	// haListenPort is set.
 	HA   bool
-	noHA bool // haEnable=false
+	noHA bool // haEnable=false, or the port could not be opened
+	// HAPort is the port for slaves. Default Port+1. Java: haListenPort.
+	HAPort int
 	// HAAllowed lists the networks that may connect to the HA port. Default: all. Setting: haAllowedAddresses.
 	HAAllowed []netip.Prefix
 	// HAProtection makes the HA port and the port of a group encrypt, and require credentials. RocketMQ's slaves cannot
@@ -76,14 +78,7 @@ type Options struct {
 	// GRPCAutoTopics creates a topic for all message types when a gRPC client asks for one that no broker has, unless
 	// NoAutoTopics is set. Setting: grpcAutoCreateTopicEnable.
 	GRPCAutoTopics bool
-	// GRPCMaxPending limits the bytes of unfinished gRPC calls. Above it, the connection that holds the most is closed.
-	// Default 256 MiB. Setting: grpcMaxPendingBytes.
-	GRPCMaxPending int64
-	// GRPCSignatureLifetime limits how far the date of a gRPC signature may be from the present time in one of
-	// GRPCSignatureZones. Default: no limit, and any zone. Settings: grpcSignatureLifetimeSeconds, grpcSignatureZones.
-	GRPCSignatureLifetime time.Duration
-	GRPCSignatureZones    []*time.Location
-	grpcPort              *grpcPort // opened by Start or StartMember
+	grpcPort       *grpcPort // opened by Start or StartMember
 
 	// Peers lists the host:port of all brokers of a group, for [StartMember]. Self is this broker's entry; by default it is
 	// found by address and port. BindAddress, AdvertisedIP and Port default to that entry. Members talk on Port+3, to which
@@ -101,7 +96,6 @@ type Options struct {
 	// Dir is the store directory. Java: storePathRootDir.
 	Dir          string
 	dirNamed     bool // Dir came from storePathRootDir, not from the log's path
-	noCompaction bool // enableCompaction=false
 	tieredPlugIn bool // messageStorePlugIn asks for uploads
 	// Store holds the store's options. The broker sets Queued, Tables, StoreHost and the unset fields of Checks.
 	// With LockWait, a broker opens its ports only after the old one has closed the store. A member refuses LockWait.
@@ -111,92 +105,29 @@ type Options struct {
 	// never waits for a slave. Java: brokerRole=SYNC_MASTER.
 	SyncMaster bool
 
-	// Permission is 4 (read), 2 (write) or 6 (both, the default). Java: brokerPermission.
-	Permission int32
 	// DefaultTopicQueues limits the queues of an automatically created topic. Default 8. Java: defaultTopicQueueNums.
 	DefaultTopicQueues int32
 	// NoAutoTopics and NoAutoGroups turn off automatic creation. Java: autoCreateTopicEnable,
 	// autoCreateSubscriptionGroup.
 	NoAutoTopics, NoAutoGroups bool
-	// MaxTopics and MaxGroups say at how many topics and consumer groups clients can create no more. Administrators still can,
-	// and each group gets its retry and dead-letter topics. Default 10 000 each. Settings: maxTopics, maxConsumerGroups.
-	//
-	// Above these limits, and those of sends, pulls and connections, each other account or address has a small reserve.
-	// docs/operate/access.md lists the reserves.
-	MaxTopics, MaxGroups int
-	// NoClusterTopic and NoBrokerTopic disable the topics named after the cluster and the broker. Java:
-	// clusterTopicEnable, brokerTopicEnable.
-	NoClusterTopic, NoBrokerTopic bool
-	// TraceTopic creates the topic TraceTopicName, default RMQ_SYS_TRACE_TOPIC. Java: traceTopicEnable,
-	// msgTraceTopicName.
-	TraceTopic     bool
-	TraceTopicName string
-	// NoTrace and Region are reported to producers. Default region DefaultRegion. Java: traceOn, regionId.
-	NoTrace bool
-	Region  string
+	// TraceTopic creates the topic RMQ_SYS_TRACE_TOPIC, or the one that msgTraceTopicName names. Java: traceTopicEnable.
+	TraceTopic bool
 	// NoTransactionChecks turns off transaction checks; [Broker.SetTransactionChecks] changes this at run time.
 	// Store.Checks configures the checks. Java: checkTransactionMessageEnable.
 	NoTransactionChecks bool
-	// RejectTransactions refuses prepared messages. Java: rejectTransactionMessage.
-	RejectTransactions bool
 	// MultiDispatch lets clients send to light queues and lite topics. It needs config.LMQOffsetsFile as Store.ConsumerOffsetsFile,
 	// which lets them read those queues. Java: enableMultiDispatch, enableLmq.
 	MultiDispatch bool
-	// NoTimers refuses messages with a delivery time; those that wait are still delivered. NoRecall refuses their recall.
-	// Java: timerWheelEnable, recallMessageEnable.
-	NoTimers, NoRecall bool
-	// MaxTimerDelay limits how far ahead a delivery time may be. Default: the store's limit of ten years. Java:
-	// timerMaxDelaySec.
-	MaxTimerDelay time.Duration
+	// Memory is the size of the machine's memory in bytes. The newest part of the log, up to accessMessageInMemoryMaxRatio percent
+	// of it, counts as in memory. Default: what the system reports.
+	Memory int64
+	// MaxPullBytes limits the memory of unsent responses. Pulls above it get SYSTEM_BUSY. Default 256 MiB.
+	MaxPullBytes int64
+	// MaxConns limits the connections. Default 10 000. Setting: maxConnections.
+	//
+	// Above these limits, each other account or address has a small reserve. docs/operate/access.md lists the reserves.
+	MaxConns int
 
-	// RegisterEvery is the time between two registrations, RegisterTimeout how long one may take. Default 30 s and 6 s. Java:
-	// registerNameServerPeriod, registerBrokerTimeoutMills.
-	RegisterEvery, RegisterTimeout time.Duration
-	// CompressRegistration compresses the topic list sent to name servers. Java: compressedRegister.
-	CompressRegistration bool
-	// SaveOffsetsEvery is how often the consumers' progress is written, first after 10 s. Default 5 s. Java:
-	// flushConsumerOffsetInterval.
-	SaveOffsetsEvery time.Duration
-
-	// NoPropertyFilter refuses SQL92 filters. Java: enablePropertyFilter, which is off by default there.
-	NoPropertyFilter bool
-	// NoLongPolling limits the wait of an empty pull to ShortPolling, default 1 s. Java: longPollingEnable,
-	// shortPollingTimeMills.
-	NoLongPolling bool
-	ShortPolling  time.Duration
-	// NoNotify turns off the notices that a consumer group has changed. Java: notifyConsumerIdsChangedEnable.
-	NoNotify bool
-	// Limits of one pull. The newest part of the log, up to MemoryRatio percent of Memory, counts as in memory. Default
-	// 32 messages and 256 KiB from memory, 8 and 64 KiB from disk; 40 percent of the machine's memory. For our own consumers,
-	// the defaults from memory are 1024 and 1 MiB. A limit that is set holds for all. Java:
-	// maxTransfer{Count,Bytes}OnMessageIn{Memory,Disk}, accessMessageInMemoryMaxRatio.
-	CountInMemory, CountOnDisk int
-	BytesInMemory, BytesOnDisk int
-	MemoryRatio                int
-	Memory                     int64
-
-	// SendWorkers limits the sends that run at once; further sends wait, up to MaxSends in total. Default: no limit,
-	// because a send that waits for the disk holds no thread. Java: sendMessageThreadPoolNums.
-	SendWorkers int
-	// MaxSends limits the sends in progress; those that arrive in one read count as one. MaxHeld limits the waiting pulls; a
-	// pull with more than 64 tags counts as several. MaxPullBytes limits the memory of unsent responses. Requests above
-	// a limit get SYSTEM_BUSY. Default 10 000, 100 000, 256 MiB. Java: sendThreadPoolQueueCapacity.
-	MaxSends, MaxHeld int64
-	MaxPullBytes      int64
-	// Stalled is how long the running sends may make no progress before new sends get SYSTEM_BUSY. Default 1 s. Java:
-	// osPageCacheBusyTimeOutMills.
-	Stalled time.Duration
-	// ClientTimeout is how long a client may send no heartbeat. ScanEvery is the interval between checks. Default 120 s
-	// and 10 s.
-	ClientTimeout, ScanEvery time.Duration
-	// LockTimeout is how long a queue stays locked without a renewal. Default 60 s.
-	LockTimeout time.Duration
-
-	// Idle closes a connection without traffic. Default 120 s. Java: serverChannelMaxIdleTimeSeconds.
-	Idle time.Duration
-	// MaxConns limits the connections, MaxFrame a frame in bytes. Default 10 000 and 16 MiB. Java:
-	// com.rocketmq.remoting.frameMaxLength.
-	MaxConns, MaxFrame int
 	// TLS configures encrypted connections. The zero value refuses them, except on the gRPC port.
 	TLS network.TLS
 	// NameServerTLS, if not nil, encrypts the connections to name servers.
@@ -210,30 +141,29 @@ type Options struct {
 	NoACL bool
 	// Hooks observe requests and may refuse them.
 	Hooks Hooks
-	// Client replaces the connections to name servers in the tests of this module. Other programs cannot make its value, and leave
-	// it nil for TCP. For encryption, set [Options].NameServerTLS.
-	Client *remoting.ClientOptions
+	// Dial makes a connection to a name server. Default: TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Logger receives the broker's events, never a line per message. Default: only errors, to [slog.Default].
 	Logger *slog.Logger
 
 	// Only SetProperties sets the rest.
-	bindSetting        string // bindAddress
-	home, aclBelowHome string // the default of ACLFile
-	useTLS             bool   // NameServerTLS defaults to clientFiles
-	clientFiles        remoting.CertificateFiles
-	verifyCRC          bool
-	lightQuota         bool // enableLmqQuota
-	maxLight           int  // maxLmqConsumeQueueNum
-	keepNamed          bool // keepUnconsumed is set
-	defaultMode        config.RequestMode
-	popFromEnd         bool
-	priority           jobs.Priority
-	noBalancing        bool
-	recallNeedsWrite   bool
-	storeReplies       bool
-	maxGRPCDelay       time.Duration
-	disk               diskSettings
-	logSize, queueSize spellings
+	tuning                         core.Settings // without the fields that forCore copies
+	grpcLimits                     plug.Limits
+	advertisedHA                   string        // the host that is registered for slaves; default AdvertisedIP
+	registerEvery, registerTimeout time.Duration // between two registrations, and for one
+	compressRegistration           bool          // compresses the topic list for name servers
+	saveOffsetsEvery               time.Duration // the consumers' progress is first written after 10 s
+	sendWorkers                    int           // limits the sends that run at once; 0 is no limit, because a send that waits for the disk holds no thread
+	idle                           time.Duration // closes a connection without traffic
+	maxFrame                       int           // bytes
+	bindSetting                    string        // bindAddress
+	home, aclBelowHome             string        // the default of ACLFile
+	useTLS                         bool          // NameServerTLS defaults to clientFiles
+	clientFiles                    remoting.CertificateFiles
+	verifyCRC                      bool
+	keepNamed                      bool // keepUnconsumed is set
+	disk                           diskSettings
+	logSize, queueSize             spellings
 }
 
 // ErrOptions matches all errors about invalid options.
@@ -262,6 +192,7 @@ func (o *Options) filled() (d Options, errs []error) {
 		d = *o
 	}
 	d.fillIdentity()
+	d.fillHA()
 	d.fillTimes()
 	d.fillLimits()
 	d.Store.ConsumerOffsetsFile = cmp.Or(d.Store.ConsumerOffsetsFile, config.ConsumerOffsetsFile)
@@ -278,7 +209,7 @@ func (o *Options) filled() (d Options, errs []error) {
 		errs = append(errs, err)
 	} else {
 		d.AdvertisedIP = host
-		d.AdvertisedHA = cmp.Or(d.AdvertisedHA, d.AdvertisedIP)
+		d.advertisedHA = cmp.Or(d.advertisedHA, d.AdvertisedIP)
 	}
 	return d, errs
 }
@@ -289,16 +220,16 @@ func (o *Options) fillIdentity() {
 		o.Name, _ = os.Hostname() // check refuses an empty name
 	}
 	o.BindAddress = cmp.Or(o.BindAddress, "127.0.0.1")
-	if o.Port = cmp.Or(o.Port, DefaultPort); o.Port > 0 {
+	if o.Port = cmp.Or(o.Port, 10911); o.Port > 0 {
 		o.HAPort = cmp.Or(o.HAPort, o.Port+1)
 	}
 	if o.GRPC != nil {
 		o.GRPCPort = cmp.Or(o.GRPCPort, DefaultGRPCPort)
 	}
-	o.Permission = cmp.Or(o.Permission, config.PermRead|config.PermWrite)
+	o.tuning.Permission = cmp.Or(o.tuning.Permission, config.PermRead|config.PermWrite)
 	o.DefaultTopicQueues = cmp.Or(o.DefaultTopicQueues, 8)
-	o.TraceTopicName = cmp.Or(o.TraceTopicName, names.TraceTopic)
-	o.Region = cmp.Or(o.Region, "DefaultRegion")
+	o.tuning.TraceTopicName = cmp.Or(o.tuning.TraceTopicName, names.TraceTopic)
+	o.tuning.Region = cmp.Or(o.tuning.Region, "DefaultRegion")
 }
 
 // fillAccess derives ACLFile and NameServerTLS from RocketMQ's settings.
@@ -338,16 +269,15 @@ func (o *Options) fillTimes() {
 		field   *time.Duration
 		regular time.Duration
 	}{
-		{&o.RegisterEvery, 30 * time.Second},
-		{&o.RegisterTimeout, 6 * time.Second},
-		{&o.SaveOffsetsEvery, 5 * time.Second},
-		{&o.ShortPolling, time.Second},
-		{&o.Stalled, time.Second},
-		{&o.ClientTimeout, 120 * time.Second},
-		{&o.ScanEvery, 10 * time.Second},
-		{&o.LockTimeout, time.Minute},
-		{&o.MaxTimerDelay, time.Duration(timer.MaxDelay) * time.Millisecond},
-		{&o.Idle, 120 * time.Second},
+		{&o.registerEvery, 30 * time.Second},
+		{&o.registerTimeout, 6 * time.Second},
+		{&o.saveOffsetsEvery, 5 * time.Second},
+		{&o.tuning.ShortPolling, time.Second},
+		{&o.tuning.Stalled, time.Second},
+		{&o.tuning.ClientTimeout, 120 * time.Second},
+		{&o.tuning.LockTimeout, time.Minute},
+		{&o.tuning.MaxTimerDelay, time.Duration(timer.MaxDelay) * time.Millisecond},
+		{&o.idle, 120 * time.Second},
 		{&o.Store.SyncTimeout, 5 * time.Second},
 	} {
 		*v.field = cmp.Or(*v.field, v.regular)
@@ -355,14 +285,14 @@ func (o *Options) fillTimes() {
 }
 
 func (o *Options) fillLimits() {
-	o.CountOnDisk, o.BytesOnDisk = cmp.Or(o.CountOnDisk, 8), cmp.Or(o.BytesOnDisk, 64<<10)
-	o.MemoryRatio = cmp.Or(o.MemoryRatio, 40)
-	o.MaxSends, o.MaxHeld = cmp.Or(o.MaxSends, 10_000), cmp.Or(o.MaxHeld, 100_000)
-	o.maxLight = cmp.Or(o.maxLight, defaultMaxLight)
-	o.MaxTopics, o.MaxGroups = cmp.Or(o.MaxTopics, meta.DefaultQuota), cmp.Or(o.MaxGroups, meta.DefaultQuota)
-	o.GRPCMaxPending = cmp.Or(o.GRPCMaxPending, plug.DefaultMaxPending)
+	o.tuning.CountOnDisk, o.tuning.BytesOnDisk = cmp.Or(o.tuning.CountOnDisk, 8), cmp.Or(o.tuning.BytesOnDisk, 64<<10)
+	o.tuning.MemoryRatio = cmp.Or(o.tuning.MemoryRatio, 40)
+	o.tuning.MaxSends, o.tuning.MaxHeld = cmp.Or(o.tuning.MaxSends, 10_000), cmp.Or(o.tuning.MaxHeld, 100_000)
+	o.tuning.Light.MaxQueues = cmp.Or(o.tuning.Light.MaxQueues, defaultMaxLight)
+	o.tuning.MaxTopics, o.tuning.MaxGroups = cmp.Or(o.tuning.MaxTopics, meta.DefaultQuota), cmp.Or(o.tuning.MaxGroups, meta.DefaultQuota)
+	o.grpcLimits.MaxPending = cmp.Or(o.grpcLimits.MaxPending, plug.DefaultMaxPending)
 	o.MaxPullBytes = cmp.Or(o.MaxPullBytes, 256<<20)
-	o.MaxConns, o.MaxFrame = cmp.Or(o.MaxConns, 10_000), cmp.Or(o.MaxFrame, remoting.MaxFrame)
+	o.MaxConns, o.maxFrame = cmp.Or(o.MaxConns, 10_000), cmp.Or(o.maxFrame, remoting.MaxFrame)
 	if o.Memory == 0 {
 		o.Memory = machineMemory()
 	}
@@ -380,8 +310,8 @@ func (o *Options) check() (errs []error) {
 	if o.Port > 65535 {
 		errs = append(errs, fmt.Errorf("port %d is above 65535", o.Port))
 	}
-	if o.Permission&^(config.PermRead|config.PermWrite) != 0 {
-		errs = append(errs, fmt.Errorf("permission %d: want 2, 4 or 6", o.Permission))
+	if o.tuning.Permission&^(config.PermRead|config.PermWrite) != 0 {
+		errs = append(errs, fmt.Errorf("permission %d: want 2, 4 or 6", o.tuning.Permission))
 	}
 	if o.MultiDispatch && o.Store.ConsumerOffsetsFile != config.LMQOffsetsFile {
 		errs = append(errs, errors.New("enableMultiDispatch needs enableLmq=true (Store.ConsumerOffsetsFile), because only light queues take further units"))
@@ -394,41 +324,16 @@ func (o *Options) check() (errs []error) {
 			errs = append(errs, fmt.Errorf("name server (namesrvAddr, NAMESRV_ADDR): %w", err))
 		}
 	}
-	for _, v := range []struct {
-		name  string
-		value int64
-	}{
-		{"ID", o.ID},
-		{"DefaultTopicQueues", int64(o.DefaultTopicQueues)},
-		{"RegisterEvery", int64(o.RegisterEvery)},
-		{"RegisterTimeout", int64(o.RegisterTimeout)},
-		{"SaveOffsetsEvery", int64(o.SaveOffsetsEvery)},
-		{"ShortPolling", int64(o.ShortPolling)},
-		{"CountInMemory", int64(min(o.CountInMemory, o.CountOnDisk, o.BytesInMemory, o.BytesOnDisk))},
-		{"MemoryRatio", int64(o.MemoryRatio)},
-		{"SendWorkers", int64(o.SendWorkers)},
-		{"MaxSends", min(o.MaxSends, o.MaxHeld, o.MaxPullBytes)},
-		{"ClientTimeout", int64(min(o.ClientTimeout, o.ScanEvery))},
-		{"MaxTopics", int64(o.MaxTopics)},
-		{"MaxGroups", int64(o.MaxGroups)},
-		{"GRPCMaxPending", o.GRPCMaxPending},
-		{"GRPCSignatureLifetime", int64(o.GRPCSignatureLifetime)},
-		{"Stalled", int64(o.Stalled)},
-		{"LockTimeout", int64(o.LockTimeout)},
-		{"MaxConns", int64(min(o.MaxConns, o.MaxFrame))},
-		{"MaxTimerDelay", int64(o.MaxTimerDelay)},
-		{"Idle", int64(o.Idle)},
-	} {
-		if v.value < 0 {
-			errs = append(errs, fmt.Errorf("%s %d is negative", v.name, v.value))
-		}
-	}
+	errs = append(errs,
+		remedy.NotNegative("ID", o.ID),
+		remedy.NotNegative("DefaultTopicQueues", o.DefaultTopicQueues),
+		remedy.NotNegative("MaxPullBytes", o.MaxPullBytes),
+		remedy.NotNegative("MaxConns", o.MaxConns),
+	)
 	return errs
 }
 
 // nameServerClient returns the options for connections to name servers.
 func (o *Options) nameServerClient() remoting.ClientOptions {
-	c := *cmp.Or(o.Client, &remoting.ClientOptions{})
-	c.TLS, c.Logger, c.OnClose = cmp.Or(o.NameServerTLS, c.TLS), o.Logger, nil
-	return c
+	return remoting.ClientOptions{Dial: o.Dial, TLS: o.NameServerTLS, Logger: o.Logger}
 }

@@ -24,7 +24,7 @@ import (
 
 func TestAnOverloadedBrokerSaysBusy(t *testing.T) {
 	o := small("4.9")
-	o.MaxSends, o.MaxPullBytes = 10, 1<<20
+	o.Tuning().MaxSends, o.MaxPullBytes = 10, 1<<20
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -136,7 +136,7 @@ func TestAConsumerThatNeverReadsCostsLittle(t *testing.T) {
 
 func TestNonsenseClosesTheConnectionOnly(t *testing.T) {
 	o := small("4.9")
-	o.MaxFrame = 1 << 20
+	o.MustSet("com.rocketmq.remoting.frameMaxLength", 1<<20)
 	b := onLoopback(t, o)
 	huge := binary.BigEndian.AppendUint32(nil, 1<<20+1)
 	for name, text := range map[string][]byte{"noise": []byte("GET / HTTP/1.1\r\n\r\n"), "a frame too large": huge, "no length": {0, 0, 0, 1, 0}} {

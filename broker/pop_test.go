@@ -93,7 +93,7 @@ func (w *world) popDeaf(count int, fields ...string) (hangUp func()) {
 func TestWaitingPopsBlockNothingAndEndWithTheirConnection(t *testing.T) {
 	const waiters = 300 // more than a connection runs at once
 	o := small("4.9")
-	o.MaxHeld = waiters
+	o.Tuning().MaxHeld = waiters
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.body(remoting.CreateTopic, topicFields("T", 1, 1, 6)...)
@@ -132,7 +132,7 @@ func TestAClientThatDoesNotReadPopsOnlyWhatFitsTheBudget(t *testing.T) {
 
 func TestAPopKeepsWithinTheFrameLimit(t *testing.T) {
 	o := small("4.9")
-	o.MaxFrame = 64 << 10
+	o.MustSet("com.rocketmq.remoting.frameMaxLength", 64<<10)
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p, body := w.peer(), strings.Repeat("x", 40<<10)
 		p.puts("T", body, body)
@@ -303,7 +303,7 @@ func TestARetryCopyIsSentBackWithTheRightToItsTopic(t *testing.T) {
 
 func TestToolsSeeAConnectionWhileItPops(t *testing.T) {
 	o := small("4.9")
-	o.ClientTimeout = 5 * time.Second
+	o.Tuning().ClientTimeout = 5 * time.Second
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p, group := w.peer(), remoting.String("consumerGroup", "CG")
 		p.puts("T", "a")

@@ -82,7 +82,7 @@ func TestSendsWaitForAWorker(t *testing.T) {
 	unknown, err := o.SetProperties("sendMessageThreadPoolNums=2\n")
 	require.NoError(t, err)
 	require.Empty(t, unknown)
-	o.MaxSends = 3
+	o.Tuning().MaxSends = 3
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -109,13 +109,13 @@ func TestSendsWaitForAWorker(t *testing.T) {
 		second()
 		require.Equal(t, []string{"a", "b", "b", "b"}, bodies(t, p.pull(pulling{topic: "T"})))
 	})
-	_, err = broker.New(context.Background(), &broker.Options{Dir: "x", Name: "b", SendWorkers: -1})
-	require.ErrorContains(t, err, "SendWorkers")
+	_, err = new(broker.Options).SetProperties("sendMessageThreadPoolNums=-1")
+	require.ErrorContains(t, err, "sendMessageThreadPoolNums")
 }
 
 func TestAShutdownDoesNotWaitForAWorker(t *testing.T) {
 	o := small("4.9")
-	o.SendWorkers = 1
+	o.MustSet("sendMessageThreadPoolNums", 1)
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")

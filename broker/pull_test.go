@@ -147,7 +147,7 @@ func TestLimitsOfOnePull(t *testing.T) {
 		require.Len(t, records(t, p.pull(pulling{topic: "T", count: 100})), 50)
 	})
 	o := small("4.9")
-	o.CountInMemory, o.BytesInMemory = 32, 256<<10 // limits that are set hold for large pulls too
+	o.Tuning().CountInMemory, o.Tuning().BytesInMemory = 32, 256<<10 // limits that are set hold for large pulls too
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		for i := range 40 {
@@ -217,7 +217,7 @@ func TestHeldPullsAreWokenByTheirQueue(t *testing.T) {
 
 func TestShortPolling(t *testing.T) {
 	o := small("4.9")
-	o.NoLongPolling = true
+	o.Tuning().NoLongPolling = true
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -243,7 +243,7 @@ func TestHeldPullsEndWithTheirConnectionAndTheBroker(t *testing.T) {
 
 func TestTooManyHeldPullsAreRefused(t *testing.T) {
 	o := small("4.9")
-	o.MaxHeld = 2
+	o.Tuning().MaxHeld = 2
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -273,14 +273,14 @@ func TestDamagedMessagesArePassedOver(t *testing.T) {
 
 func TestALargeMessageComesInAFrameThatClientsCanRead(t *testing.T) {
 	o := small("4.9")
-	o.MaxFrame = 16 << 10
+	o.MustSet("com.rocketmq.remoting.frameMaxLength", 16<<10)
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", strings.Repeat("a", 4<<10), strings.Repeat("b", 4<<10), strings.Repeat("c", 14<<10), "d")
 		var got []string
 		for len(got) < 4 {
 			resp := p.pull(pulling{topic: "T", offset: int64(len(got))})
-			require.Less(t, len(resp.Body), o.MaxFrame)
+			require.Less(t, len(resp.Body), 16<<10)
 			got = append(got, bodies(t, resp)...)
 		}
 		require.Equal(t, "d", got[3])

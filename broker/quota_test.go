@@ -23,7 +23,7 @@ func withBody(code int32, body string) *remoting.Command {
 
 func TestClientsCreateTopicsAndGroupsOnlyUpToTheLimit(t *testing.T) {
 	o := small("5.3")
-	o.MaxTopics, o.MaxGroups = 1, 2
+	o.Tuning().MaxTopics, o.Tuning().MaxGroups = 1, 2
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		accepted := func(req *remoting.Command) {

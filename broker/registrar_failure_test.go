@@ -28,13 +28,13 @@ func withNameServer(t *testing.T, dial func() (net.Conn, error), f func(t *testi
 		var dials atomic.Int64
 		o := small("4.9")
 		o.NameServers = []string{"one:9876"}
-		o.Client = &remoting.ClientOptions{Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+		o.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
 			if dials.Add(1) > 1000 {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
 			return dial()
-		}}
+		}
 		f(t, newWorld(t, o), &dials)
 	})
 }
@@ -82,11 +82,14 @@ func TestANameServerThatNeverAnswersHoldsUpNobodyForLong(t *testing.T) {
 func TestABrokerThatCannotRegisterIsNotReadyAndSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		names, err := namesrv.New(&namesrv.Options{MaxFrame: 4000, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		narrow := &namesrv.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		_, err := narrow.SetProperties("frameMaxLength=4000")
+		require.NoError(t, err)
+		names, err := namesrv.New(narrow)
 		require.NoError(t, err)
 		pipe, o := testport.NewPipe(), small("4.9")
 		go func() { _ = names.Serve(t.Context(), pipe) }()
-		o.NameServers, o.Client = []string{"one:9876"}, &remoting.ClientOptions{Dial: pipe.Dial}
+		o.NameServers, o.Dial = []string{"one:9876"}, pipe.Dial
 		w := newWorld(t, o)
 		require.Empty(t, w.broker.Problem())
 		p := w.peer()

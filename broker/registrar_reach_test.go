@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
-	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/namesrv"
@@ -59,7 +58,7 @@ func TestRegistrationRecoversSoonAfterTheNetworkHeals(t *testing.T) {
 			n.start(addr)
 			defer n.stop(addr)
 			c, o := &cable{to: n.dial, rejects: rejects}, small("4.9")
-			o.NameServers, o.Client = []string{addr}, &remoting.ClientOptions{Dial: c.dial}
+			o.NameServers, o.Dial = []string{addr}, c.dial
 			w := newWorld(t, o)
 			defer w.stop()
 			for _, seconds := range []time.Duration{40, 190, 200} {
@@ -90,7 +89,7 @@ func TestALeaderWithoutANameServerHandsOver(t *testing.T) {
 		c := &cable{to: pipe.Dial}
 		o := &broker.Options{
 			Name: "shop", Dir: t.TempDir(), Store: small("4.9").Store, Peers: peers, Self: self, ElectionTimeout: 200 * time.Millisecond,
-			NameServers: []string{"one:9876"}, Client: &remoting.ClientOptions{Dial: c.dial},
+			NameServers: []string{"one:9876"}, Dial: c.dial,
 		}
 		o.Store.FS = nil
 		m, err := broker.StartMember(t.Context(), o)

@@ -75,7 +75,7 @@ func TestTheBrokerKeepsAllNameServersInformed(t *testing.T) {
 		n.start("two:9876")
 		o := small("4.9")
 		o.AdvertisedIP, o.NameServers = "192.0.2.7", []string{"one:9876", "two:9876"}
-		o.Client = &remoting.ClientOptions{Dial: n.dial}
+		o.Dial = n.dial
 		w := newWorld(t, o)
 		for _, addr := range o.NameServers {
 			r := n.topic(addr, "TBW102")

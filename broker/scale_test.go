@@ -36,7 +36,8 @@ func newCrowd(tb testing.TB, queues int) *crowd {
 	go func() { served <- ns.Serve(context.Background(), l) }()
 	c := &crowd{tb: tb, namesrv: l.Addr().String()}
 	o := small("4.9")
-	o.Port, o.NameServers, o.SaveOffsetsEvery = -1, []string{c.namesrv}, time.Hour
+	o.Port, o.NameServers = -1, []string{c.namesrv}
+	o.MustSet("flushConsumerOffsetInterval", time.Hour.Milliseconds())
 	c.broker, err = broker.Start(tb.Context(), &o)
 	require.NoError(tb, err)
 	c.client, err = remoting.NewClient(nil)

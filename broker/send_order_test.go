@@ -67,7 +67,7 @@ func TestSendsOfAConnectionKeepTheirOrderAndShareSyncs(t *testing.T) {
 func TestSendsKeepTheirOrderWithHooksAndWorkers(t *testing.T) {
 	var calls atomic.Int64
 	o := small("4.9")
-	o.SendWorkers = 2
+	o.MustSet("sendMessageThreadPoolNums", 2)
 	o.Hooks.Before = func(context.Context, *broker.Request) error {
 		time.Sleep(time.Duration(100-calls.Add(1)) * time.Millisecond)
 		return nil
@@ -108,7 +108,7 @@ func leadAlone(t testing.TB, o broker.Options) *broker.Member {
 func TestSendsKeepTheirOrderInABrokerGroup(t *testing.T) {
 	t.Parallel()
 	o := small("4.9")
-	o.Stalled = time.Hour
+	o.Tuning().Stalled = time.Hour
 	nc, err := net.Dial("tcp", leadAlone(t, o).Addr())
 	require.NoError(t, err)
 	requireInOrder(t, pipeline(t, nc, mixedSends(60)))
@@ -139,7 +139,8 @@ func BenchmarkPipeline(b *testing.B) {
 }
 
 func startInMode(b *testing.B, mode string) (addr string) {
-	o := broker.Options{Name: "shop", Stalled: time.Hour}
+	o := broker.Options{Name: "shop"}
+	o.Tuning().Stalled = time.Hour
 	o.Store.SegmentSize, o.Store.IndexSlots, o.Store.IndexEntries = 64<<20, 50_000, 200_000
 	switch mode {
 	case "member":

@@ -60,7 +60,7 @@ func TestStoredPropertiesFollowTheLine(t *testing.T) {
 
 func TestSendsAreCheckedInOrder(t *testing.T) {
 	o := small("4.9")
-	o.RejectTransactions = true
+	o.Tuning().RejectTransactions = true
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "first")

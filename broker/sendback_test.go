@@ -130,7 +130,7 @@ func TestSendingBackIsChecked(t *testing.T) {
 		require.Equal(t, "18", propertyOf(p.newest("%RETRY%CG"), "DELAY"))
 	})
 	o := small("4.9")
-	o.Permission = 4
+	o.Tuning().Permission = 4
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.beat(heartbeat("c", "CG", "CLUSTERING", 1, "T", "*"))

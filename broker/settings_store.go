@@ -55,8 +55,8 @@ func (b *Broker) inForce() *Options {
 	o, layout, parts := b.given(), b.store.Layout(), (*assembly.Store)(b.store)
 	o.HA = o.HA && b.addr != nil // only Start opens the port
 	o.NoACL = !o.ACL             // tools expect true or false
-	o.CountInMemory, o.BytesInMemory = o.forCore().PullLimits(false)
-	o.maxGRPCDelay = o.forCore().GRPCDelay()
+	o.tuning.CountInMemory, o.tuning.BytesInMemory = o.forCore().PullLimits(false)
+	o.tuning.MaxGRPCDelay = o.forCore().GRPCDelay()
 	s := &o.Store
 	s.Dialect, s.DelayLevels = layout.Dialect, cmp.Or(s.DelayLevels, layout.DelayLevels)
 	s.SegmentSize, s.QueueSegmentSize = layout.SegmentSize, layout.QueueSegmentSize

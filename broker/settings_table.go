@@ -73,22 +73,22 @@ func identitySettings() []setting {
 		properties.Number("brokerId", 0, maxInt64, func(o *Options) *int64 { return &o.ID }),
 		asksForHA(roleSetting()),
 		text("brokerIP1", func(o *Options) *string { return &o.AdvertisedIP }),
-		text("brokerIP2", func(o *Options) *string { return &o.AdvertisedHA }),
+		text("brokerIP2", func(o *Options) *string { return &o.advertisedHA }),
 		{Name: "bindAddress", Get: func(o *Options) string { return o.BindAddress }, Set: func(o *Options, v string) error {
 			o.BindAddress, o.bindSetting = v, v
 			return nil
 		}},
 		properties.Port("listenPort", func(o *Options) *int { return &o.Port }),
 		properties.Bool("vipChannelEnable", false, func(o *Options) *bool { return &o.VIP }),
-		haSetting(),
+		decision("haEnable", func(o *Options) *bool { return &o.HA }, func(o *Options) *bool { return &o.noHA }),
 		haAllowedSetting(),
 		asksForHA(properties.Number("haListenPort", 0, 65535, func(o *Options) *int { return &o.HAPort })),
 		{Name: "namesrvAddr", Get: func(o *Options) string { return strings.Join(o.NameServers, ";") }, Set: func(o *Options, v string) error {
 			o.NameServers = properties.SplitList(v)
 			return nil
 		}},
-		properties.Live(properties.Number("brokerPermission", 2, 6, func(o *Options) *int32 { return &o.Permission })),
-		text("regionId", func(o *Options) *string { return &o.Region }),
+		properties.Live(properties.Number("brokerPermission", 2, 6, func(o *Options) *int32 { return &o.tuning.Permission })),
+		text("regionId", func(o *Options) *string { return &o.tuning.Region }),
 		aclSetting(),
 		text("aclFile", func(o *Options) *string { return &o.ACLFile }),
 		properties.Bool("useTLS", false, func(o *Options) *bool { return &o.useTLS }),
@@ -96,6 +96,18 @@ func identitySettings() []setting {
 		text("tls.client.certPath", func(o *Options) *string { return &o.clientFiles.CertFile }),
 		text("tls.client.keyPath", func(o *Options) *string { return &o.clientFiles.KeyFile }),
 	}
+}
+
+// decision returns a switch that remembers an explicit false, which overrides the settings that would turn it on, in any order.
+func decision(name string, on, off func(*Options) *bool) setting {
+	s := properties.Bool(name, false, on)
+	return setting{Name: name, Get: s.Get, Set: func(o *Options, v string) error {
+		err := s.Set(o, v)
+		if err == nil {
+			*off(o) = !*on(o)
+		}
+		return err
+	}}
 }
 
 // roleSetting returns brokerRole. SLAVE is not supported.
@@ -125,39 +137,39 @@ func serviceSettings() []setting {
 		properties.Number("defaultTopicQueueNums", 1, 1<<16, func(o *Options) *int32 { return &o.DefaultTopicQueues }),
 		properties.Live(unless("autoCreateTopicEnable", func(o *Options) *bool { return &o.NoAutoTopics })),
 		properties.Live(unless("autoCreateSubscriptionGroup", func(o *Options) *bool { return &o.NoAutoGroups })),
-		unless("clusterTopicEnable", func(o *Options) *bool { return &o.NoClusterTopic }),
-		unless("brokerTopicEnable", func(o *Options) *bool { return &o.NoBrokerTopic }),
+		unless("clusterTopicEnable", func(o *Options) *bool { return &o.tuning.NoClusterTopic }),
+		unless("brokerTopicEnable", func(o *Options) *bool { return &o.tuning.NoBrokerTopic }),
 		yes("traceTopicEnable", func(o *Options) *bool { return &o.TraceTopic }),
-		properties.Text("msgTraceTopicName", func(o *Options) *string { return &o.TraceTopicName }),
+		properties.Text("msgTraceTopicName", func(o *Options) *string { return &o.tuning.TraceTopicName }),
 		unless("checkTransactionMessageEnable", func(o *Options) *bool { return &o.NoTransactionChecks }),
-		properties.Live(unless("traceOn", func(o *Options) *bool { return &o.NoTrace })),
-		yes("storeReplyMessageEnable", func(o *Options) *bool { return &o.storeReplies }),
-		properties.Live(yes("rejectTransactionMessage", func(o *Options) *bool { return &o.RejectTransactions })),
-		millis("registerNameServerPeriod", func(o *Options) *time.Duration { return &o.RegisterEvery }),
-		millis("registerBrokerTimeoutMills", func(o *Options) *time.Duration { return &o.RegisterTimeout }),
-		yes("compressedRegister", func(o *Options) *bool { return &o.CompressRegistration }),
+		properties.Live(unless("traceOn", func(o *Options) *bool { return &o.tuning.NoTrace })),
+		yes("storeReplyMessageEnable", func(o *Options) *bool { return &o.tuning.StoreReplies }),
+		properties.Live(yes("rejectTransactionMessage", func(o *Options) *bool { return &o.tuning.RejectTransactions })),
+		millis("registerNameServerPeriod", func(o *Options) *time.Duration { return &o.registerEvery }),
+		millis("registerBrokerTimeoutMills", func(o *Options) *time.Duration { return &o.registerTimeout }),
+		yes("compressedRegister", func(o *Options) *bool { return &o.compressRegistration }),
 		properties.Ignored[Options]("forceRegister", "true", "false"), // the broker always registers all topics
-		millis("flushConsumerOffsetInterval", func(o *Options) *time.Duration { return &o.SaveOffsetsEvery }),
-		properties.Live(unless("enablePropertyFilter", func(o *Options) *bool { return &o.NoPropertyFilter })),
-		properties.Live(unless("longPollingEnable", func(o *Options) *bool { return &o.NoLongPolling })),
-		properties.Live(millis("shortPollingTimeMills", func(o *Options) *time.Duration { return &o.ShortPolling })),
-		properties.Live(unless("notifyConsumerIdsChangedEnable", func(o *Options) *bool { return &o.NoNotify })),
-		properties.Number("sendMessageThreadPoolNums", 0, 1<<16, func(o *Options) *int { return &o.SendWorkers }),
-		properties.Live(properties.Number("sendThreadPoolQueueCapacity", 1, maxInt32, func(o *Options) *int64 { return &o.MaxSends })),
-		properties.Live(millis("osPageCacheBusyTimeOutMills", func(o *Options) *time.Duration { return &o.Stalled })),
-		properties.Live(properties.Number("accessMessageInMemoryMaxRatio", 1, 100, func(o *Options) *int { return &o.MemoryRatio })),
-		properties.Live(properties.Number("maxTransferBytesOnMessageInMemory", 1, maxInt32, func(o *Options) *int { return &o.BytesInMemory })),
-		properties.Live(properties.Number("maxTransferCountOnMessageInMemory", 1, maxInt32, func(o *Options) *int { return &o.CountInMemory })),
-		properties.Live(properties.Number("maxTransferBytesOnMessageInDisk", 1, maxInt32, func(o *Options) *int { return &o.BytesOnDisk })),
-		properties.Live(properties.Number("maxTransferCountOnMessageInDisk", 1, maxInt32, func(o *Options) *int { return &o.CountOnDisk })),
-		millis("channelExpiredTimeout", func(o *Options) *time.Duration { return &o.ClientTimeout }),
-		millis("rocketmq.broker.rebalance.lockMaxLiveTime", func(o *Options) *time.Duration { return &o.LockTimeout }),
-		properties.Time("serverChannelMaxIdleTimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.Idle }),
-		properties.Number("com.rocketmq.remoting.frameMaxLength", 1, maxInt32, func(o *Options) *int { return &o.MaxFrame }),
+		millis("flushConsumerOffsetInterval", func(o *Options) *time.Duration { return &o.saveOffsetsEvery }),
+		properties.Live(unless("enablePropertyFilter", func(o *Options) *bool { return &o.tuning.NoPropertyFilter })),
+		properties.Live(unless("longPollingEnable", func(o *Options) *bool { return &o.tuning.NoLongPolling })),
+		properties.Live(millis("shortPollingTimeMills", func(o *Options) *time.Duration { return &o.tuning.ShortPolling })),
+		properties.Live(unless("notifyConsumerIdsChangedEnable", func(o *Options) *bool { return &o.tuning.NoNotify })),
+		properties.Number("sendMessageThreadPoolNums", 0, 1<<16, func(o *Options) *int { return &o.sendWorkers }),
+		properties.Live(properties.Number("sendThreadPoolQueueCapacity", 1, maxInt32, func(o *Options) *int64 { return &o.tuning.MaxSends })),
+		properties.Live(millis("osPageCacheBusyTimeOutMills", func(o *Options) *time.Duration { return &o.tuning.Stalled })),
+		properties.Live(properties.Number("accessMessageInMemoryMaxRatio", 1, 100, func(o *Options) *int { return &o.tuning.MemoryRatio })),
+		properties.Live(properties.Number("maxTransferBytesOnMessageInMemory", 1, maxInt32, func(o *Options) *int { return &o.tuning.BytesInMemory })),
+		properties.Live(properties.Number("maxTransferCountOnMessageInMemory", 1, maxInt32, func(o *Options) *int { return &o.tuning.CountInMemory })),
+		properties.Live(properties.Number("maxTransferBytesOnMessageInDisk", 1, maxInt32, func(o *Options) *int { return &o.tuning.BytesOnDisk })),
+		properties.Live(properties.Number("maxTransferCountOnMessageInDisk", 1, maxInt32, func(o *Options) *int { return &o.tuning.CountOnDisk })),
+		millis("channelExpiredTimeout", func(o *Options) *time.Duration { return &o.tuning.ClientTimeout }),
+		millis("rocketmq.broker.rebalance.lockMaxLiveTime", func(o *Options) *time.Duration { return &o.tuning.LockTimeout }),
+		properties.Time("serverChannelMaxIdleTimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.idle }),
+		properties.Number("com.rocketmq.remoting.frameMaxLength", 1, maxInt32, func(o *Options) *int { return &o.maxFrame }),
 		properties.Number("maxConnections", 1, maxInt32, func(o *Options) *int { return &o.MaxConns }),
-		properties.Live(properties.Number("maxTopics", 1, maxInt32, func(o *Options) *int { return &o.MaxTopics })),
-		properties.Live(properties.Number("maxConsumerGroups", 1, maxInt32, func(o *Options) *int { return &o.MaxGroups })),
-		properties.Number("maxHeldPulls", 1, maxInt32, func(o *Options) *int64 { return &o.MaxHeld }),
+		properties.Live(properties.Number("maxTopics", 1, maxInt32, func(o *Options) *int { return &o.tuning.MaxTopics })),
+		properties.Live(properties.Number("maxConsumerGroups", 1, maxInt32, func(o *Options) *int { return &o.tuning.MaxGroups })),
+		properties.Number("maxHeldPulls", 1, maxInt32, func(o *Options) *int64 { return &o.tuning.MaxHeld }),
 	}
 }
 
@@ -172,8 +184,8 @@ func storeSettings() []setting {
 			func(*Options) string { return "" }),
 		lmqSetting(),
 		properties.Bool("enableMultiDispatch", false, func(o *Options) *bool { return &o.MultiDispatch }),
-		properties.Bool("enableLmqQuota", false, func(o *Options) *bool { return &o.lightQuota }),
-		properties.Number("maxLmqConsumeQueueNum", 1, maxInt32, func(o *Options) *int { return &o.maxLight }),
+		properties.Bool("enableLmqQuota", false, func(o *Options) *bool { return &o.tuning.Light.Limited }),
+		properties.Number("maxLmqConsumeQueueNum", 1, maxInt32, func(o *Options) *int { return &o.tuning.Light.MaxQueues }),
 		properties.Text("dialect", func(o *Options) *string { return &o.Store.Dialect }),
 		properties.Number("maxHashSlotNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexSlots }),
 		properties.Number("maxIndexNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexEntries }),
@@ -235,11 +247,11 @@ func timerSettings() []setting {
 		return properties.Live(properties.Bool(name, true, field))
 	}
 	return []setting{
-		unless("timerWheelEnable", func(o *Options) *bool { return &o.NoTimers }),
-		unless("recallMessageEnable", func(o *Options) *bool { return &o.NoRecall }),
-		unless("allowRecallWhenBrokerNotWriteable", func(o *Options) *bool { return &o.recallNeedsWrite }),
-		properties.Live(properties.Time("timerMaxDelaySec", time.Second, func(o *Options) *time.Duration { return &o.MaxTimerDelay })),
-		properties.Live(properties.Time("maxDelayTimeMills", time.Millisecond, func(o *Options) *time.Duration { return &o.maxGRPCDelay })),
+		unless("timerWheelEnable", func(o *Options) *bool { return &o.tuning.NoTimers }),
+		unless("recallMessageEnable", func(o *Options) *bool { return &o.tuning.NoRecall }),
+		unless("allowRecallWhenBrokerNotWriteable", func(o *Options) *bool { return &o.tuning.RecallNeedsWrite }),
+		properties.Live(properties.Time("timerMaxDelaySec", time.Second, func(o *Options) *time.Duration { return &o.tuning.MaxTimerDelay })),
+		properties.Live(properties.Time("maxDelayTimeMills", time.Millisecond, func(o *Options) *time.Duration { return &o.tuning.MaxGRPCDelay })),
 	}
 }
 
@@ -248,7 +260,7 @@ func assignmentSettings() []setting {
 	const pull, pop = "PULL", "POP"
 	return []setting{
 		properties.Live(setting{Name: "defaultMessageRequestMode", Get: func(o *Options) string {
-			if o.defaultMode.Pop {
+			if o.tuning.DefaultMode.Pop {
 				return pop
 			}
 			return pull
@@ -256,20 +268,20 @@ func assignmentSettings() []setting {
 			if v = strings.ToUpper(v); v != pull && v != pop {
 				return fmt.Errorf("allowed: %s, %s", pull, pop)
 			}
-			o.defaultMode.Pop = v == pop
+			o.tuning.DefaultMode.Pop = v == pop
 			return nil
 		}}),
-		properties.Live(properties.Number("defaultPopShareQueueNum", -1, maxInt32, func(o *Options) *int32 { return &o.defaultMode.Share })),
-		properties.Live(properties.Bool("initPopOffsetByCheckMsgInMem", true, func(o *Options) *bool { return &o.popFromEnd })),
-		properties.Live(properties.Bool("priorityOrderAsc", true, func(o *Options) *bool { return &o.priority.ZeroFirst })),
-		properties.Live(properties.Number("popFromRetryProbabilityForPriority", 0, 100, func(o *Options) *int32 { return &o.priority.RetriesFirst })),
-		properties.Live(properties.Bool("serverLoadBalancerEnable", true, func(o *Options) *bool { return &o.noBalancing })),
+		properties.Live(properties.Number("defaultPopShareQueueNum", -1, maxInt32, func(o *Options) *int32 { return &o.tuning.DefaultMode.Share })),
+		properties.Live(properties.Bool("initPopOffsetByCheckMsgInMem", true, func(o *Options) *bool { return &o.tuning.PopFromEnd })),
+		properties.Live(properties.Bool("priorityOrderAsc", true, func(o *Options) *bool { return &o.tuning.Priority.ZeroFirst })),
+		properties.Live(properties.Number("popFromRetryProbabilityForPriority", 0, 100, func(o *Options) *int32 { return &o.tuning.Priority.RetriesFirst })),
+		properties.Live(properties.Bool("serverLoadBalancerEnable", true, func(o *Options) *bool { return &o.tuning.NoBalancing })),
 	}
 }
 
 func compactionSettings() []setting {
 	return []setting{
-		properties.Bool("enableCompaction", true, func(o *Options) *bool { return &o.noCompaction }),
+		properties.Bool("enableCompaction", true, func(o *Options) *bool { return &o.tuning.NoCompaction }),
 		properties.Time("compactionScheduleInternal", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Compaction.Every }),
 		properties.Number("compactionMappedFileSize", 1, 1<<30, func(o *Options) *int64 { return &o.Store.Compaction.SegmentSize }),
 		properties.Number("compactionCqMappedFileSize", 2*compactlog.UnitSize, 1<<28, func(o *Options) *int64 { return &o.Store.Compaction.QueueSegmentSize }),

@@ -54,7 +54,7 @@ func (b *Broker) Stats() Stats {
 		NameServers: len(b.opts.NameServers), Registered: b.registrar.Registered(),
 	}
 	s.LogStart, s.LogEnd = b.store.Bounds()
-	for _, f := range b.Followers() {
+	for _, f := range (host{b}).Followers() {
 		s.Followers++
 		s.FollowerLag = max(s.FollowerLag, s.LogEnd-max(f.From, f.Acknowledged))
 	}

@@ -3,6 +3,7 @@ package consumer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -56,58 +57,38 @@ func (c *Consumer) serveReset(ctx context.Context, req *remoting.Command) *remot
 
 // appendStatus appends the body of a status response: the offsets of a topic's queues.
 func (c *Consumer) appendStatus(b []byte, topic string) []byte {
-	b = append(b, `{"consumerTable":{},"messageQueueTable":{`...)
-	first := true
+	table := fastjson.OpenObject(append(b, `{"consumerTable":{},"messageQueueTable":`...))
 	for _, p := range c.Progress() {
-		if topic != "" && p.Queue.Topic != topic {
-			continue
+		if topic == "" || p.Queue.Topic == topic {
+			table.B = strconv.AppendInt(queueKey(&table, p.Queue), p.Committed, 10)
 		}
-		if !first {
-			b = append(b, ',')
-		}
-		first = false
-		b = append(route.AppendQueue(b, p.Queue), ':')
-		b = strconv.AppendInt(b, p.Committed, 10)
 	}
-	return append(b, "}}"...)
+	return append(table.Close(), '}')
+}
+
+// queueKey begins a member of an object whose keys are queues, and returns the text.
+func queueKey(o *fastjson.Object, q Queue) []byte {
+	o.Comma()
+	return append(route.AppendQueue(o.B, q), ':')
 }
 
 // appendRunningInfo appends the body of a running-info response.
 func (c *Consumer) appendRunningInfo(b []byte) []byte {
-	b = append(b, `{"mqTable":{`...)
-	for i, p := range c.Progress() {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = append(route.AppendQueue(b, p.Queue), `:{"commitOffset":`...)
-		b = strconv.AppendInt(b, p.Committed, 10)
-		b = strconv.AppendInt(append(b, `,"cachedMsgCount":`...), int64(p.Cached), 10)
-		b = append(b, `,"droped":false,"lastConsumeTimestamp":0,"lastLockTimestamp":0,"lastPullTimestamp":0,"locked":`...)
-		b = strconv.AppendBool(b, c.locksQueues())
-		b = append(b, `,"transactionMsgCount":0,"tryUnlockTimes":0}`...)
+	const state = `{"commitOffset":%d,"cachedMsgCount":%d,"droped":false,"lastConsumeTimestamp":0,"lastLockTimestamp":0,` +
+		`"lastPullTimestamp":0,"locked":%t,"transactionMsgCount":0,"tryUnlockTimes":0}`
+	table := fastjson.OpenObject(append(b, `{"mqTable":`...))
+	for _, p := range c.Progress() {
+		table.B = fmt.Appendf(queueKey(&table, p.Queue), state, p.Committed, p.Cached, c.locksQueues())
 	}
-	b = append(b, `},"properties":{`...)
-	for i, v := range [][2]string{
-		{"PROP_CLIENT_VERSION", "V4_9_7"},
-		{"PROP_CONSUME_ORDERLY", strconv.FormatBool(c.opts.Orderly)},
-		{"PROP_CONSUME_TYPE", "CONSUME_PASSIVELY"},
-		{"PROP_CONSUMER_START_TIMESTAMP", strconv.FormatInt(c.started.UnixMilli(), 10)},
-		{"PROP_THREADPOOL_CORE_SIZE", strconv.Itoa(c.opts.Workers)},
-	} {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = fastjson.AppendString(fastjson.AppendKey(b, v[0]), v[1])
-	}
-	b = append(b, `},"statusTable":{},"subscriptionSet":[`...)
-	for i, s := range c.subscriptions() {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		w := s.wire()
-		b = w.AppendJSON(b)
-	}
-	return append(b, "]}"...)
+	o := fastjson.OpenObject(append(table.Close(), `,"properties":`...))
+	o.Text("PROP_CLIENT_VERSION", "V4_9_7")
+	o.Text("PROP_CONSUME_ORDERLY", strconv.FormatBool(c.opts.Orderly))
+	o.Text("PROP_CONSUME_TYPE", "CONSUME_PASSIVELY")
+	o.Text("PROP_CONSUMER_START_TIMESTAMP", strconv.FormatInt(c.started.UnixMilli(), 10))
+	o.Text("PROP_THREADPOOL_CORE_SIZE", strconv.Itoa(c.opts.Workers))
+	b = append(o.Close(), `,"statusTable":{},"subscriptionSet":`...)
+	b = fastjson.AppendArray(b, c.subscriptions(), client.AppendSubscription)
+	return append(b, '}')
 }
 
 // serveDirectly passes one message chosen by an administrator to the listener and returns the outcome. No offset changes.

@@ -49,8 +49,8 @@ type Consumer struct {
 
 	balancing sync.Mutex // held by one rebalance
 	mu        sync.Mutex
-	subs      map[string]*subscription // by topic, with the namespace; the retry topic included
-	announced map[string]int64         // subscription version that brokers know, by topic
+	subs      map[string]*client.Subscription // by topic, with the namespace; the retry topic included
+	announced map[string]int64                // subscription version that brokers know, by topic
 	queues    map[Queue]*queueState
 	leaving   map[Queue]struct{}   // released queues whose listener is still running
 	ends      map[string]topicEnds // by topic, for FromLast
@@ -93,7 +93,7 @@ func newConsumer(ctx context.Context, opts *Options) (*Consumer, error) {
 	c := &Consumer{
 		opts: *opts, net: conn, kick: make(chan struct{}, 1), started: time.Now(), byLoop: opts.Listener == nil,
 		limits: limits{opts.MaxCached, opts.MaxCachedBytes, opts.MaxSpan},
-		subs:   map[string]*subscription{}, announced: map[string]int64{}, queues: map[Queue]*queueState{}, leaving: map[Queue]struct{}{},
+		subs:   map[string]*client.Subscription{}, announced: map[string]int64{}, queues: map[Queue]*queueState{}, leaving: map[Queue]struct{}{},
 		ends:  map[string]topicEnds{},
 		turns: turns{ready: make(chan struct{}, 1)}, orderly: make(chan struct{}, opts.Workers),
 		offers: make(chan *offer), errs: make(chan error, 16),
@@ -157,7 +157,7 @@ func (c *Consumer) start(ctx context.Context) error {
 		c.store = store
 	} else {
 		c.store = &groupStore{net: c.net, group: c.group}
-		c.subs[c.retry] = &subscription{Topic: c.retry, Expression: everything, Version: now}
+		c.subs[c.retry] = &client.Subscription{Topic: c.retry, Expression: everything, Version: now}
 	}
 	if c.opts.Trace != nil {
 		if err := c.opts.Trace.Start(c.listen); err != nil {
@@ -197,7 +197,7 @@ func (c *Consumer) Subscribe(ctx context.Context, topic, expression string) erro
 	if !c.isOpen.Load() {
 		return ErrClosed
 	}
-	c.recordEnds(ctx, []*subscription{s})
+	c.recordEnds(ctx, []*client.Subscription{s})
 	c.mu.Lock()
 	s.Version = time.Now().UnixMilli()
 	if before := c.subs[s.Topic]; before != nil {

@@ -1,6 +1,10 @@
 package consumer
 
-import "log/slog"
+import (
+	"log/slog"
+
+	"github.com/rocketstore/rocketstore/internal/client"
+)
 
 // ReadLocked decodes the answer to a request to lock queues, for the fuzz test.
 func ReadLocked(b []byte) ([]Queue, error) { return readLocked(b) }
@@ -11,6 +15,6 @@ func AppendLocks(group, client string, queues []Queue) []byte {
 }
 
 // ParseSubscription parses an expression.
-func ParseSubscription(topic, expression string) (*subscription, error) { //nolint:revive // only tests see it
+func ParseSubscription(topic, expression string) (*client.Subscription, error) {
 	return parseSubscription(topic, expression, slog.New(slog.DiscardHandler))
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/client"
 )
 
 // topicEnds records where a topic's queues ended at subscription time. [FromLast] starts there, even if a queue is
@@ -17,7 +19,7 @@ type topicEnds struct {
 const endsTimeout = time.Second
 
 // recordEnds records the current queue ends of newly subscribed topics for FromLast.
-func (c *Consumer) recordEnds(ctx context.Context, subs []*subscription) {
+func (c *Consumer) recordEnds(ctx context.Context, subs []*client.Subscription) {
 	if c.opts.From != FromLast {
 		return
 	}

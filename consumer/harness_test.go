@@ -52,7 +52,7 @@ func inWorld(t *testing.T, names []string, f func(t *testing.T, w *world)) {
 		t.Cleanup(c.Close)
 		for i, name := range names {
 			o := broker.Options{Name: name, AdvertisedIP: "10.0.0." + strconv.Itoa(i+1), Port: 10911, NameServers: []string{nameServer}, Memory: 1 << 30}
-			o.Client = &remoting.ClientOptions{Dial: w.net.Dial}
+			o.Dial = w.net.Dial
 			o.Store.FS, o.Store.Dialect, o.Store.Sparse = memfs.New(), "4.9", true
 			o.Store.SegmentSize, o.Store.QueueSegmentSize, o.Store.IndexSlots, o.Store.IndexEntries = 4<<20, 6000, 100, 400
 			w.brokers[name] = &served{opts: o}

@@ -154,16 +154,11 @@ func (c *Consumer) callLocks(ctx context.Context, code int32, broker string, que
 
 // appendLocks appends the body of a lock or unlock request.
 func appendLocks(b []byte, group, client string, queues []Queue) []byte {
-	b = fastjson.AppendString(append(b, `{"clientId":`...), client)
-	b = fastjson.AppendString(append(b, `,"consumerGroup":`...), group)
-	b = append(b, `,"mqSet":[`...)
-	for i, q := range queues {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = route.AppendQueue(b, q)
-	}
-	return append(b, "]}"...)
+	o := fastjson.OpenObject(b)
+	o.Text("clientId", client)
+	o.Text("consumerGroup", group)
+	o.B = fastjson.AppendArray(o.Key("mqSet"), queues, route.AppendQueue)
+	return o.Close()
 }
 
 // readLocked decodes the response to a lock request.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
@@ -176,7 +175,6 @@ const (
 	defaultSince       = 30 * time.Minute
 	defaultTimeout     = 15 * time.Minute
 	maxBatch           = 1 << 16
-	maxGroup           = 255
 )
 
 // withDefaults returns a validated copy with defaults applied.
@@ -227,7 +225,7 @@ func (o *Options) withDefaults() (Options, error) {
 
 // check returns an error for each invalid option.
 func (o *Options) check() (errs []error) {
-	errs = append(errs, checkGroup(o.Group))
+	errs = append(errs, client.CheckGroup(o.Group, "DEFAULT_CONSUMER"))
 	if len(o.Topics) == 0 {
 		errs = append(errs, errors.New("no topic: Topics is required"))
 	}
@@ -256,19 +254,4 @@ func (o *Options) check() (errs []error) {
 		}
 	}
 	return errs
-}
-
-// checkGroup validates a group name. It leaves the limit for new groups to the broker, because RocketMQ 4 allows longer names.
-func checkGroup(group string) error {
-	switch {
-	case group == "":
-		return errors.New("no group: Group is required")
-	case len(group) > maxGroup:
-		return fmt.Errorf("the group has %d characters, at most %d are allowed", len(group), maxGroup)
-	case !message.ValidTopic(group):
-		return fmt.Errorf("the group %q may contain only letters, digits, %%, |, - and _; message.EscapeName makes any name valid", group)
-	case strings.EqualFold(group, "DEFAULT_CONSUMER"):
-		return fmt.Errorf("the group %s is reserved; choose another name", group)
-	}
-	return nil
 }

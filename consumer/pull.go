@@ -141,15 +141,15 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 }
 
 // checkFilter asks a broker once whether it supports an SQL92 filter. RocketMQ 3 would read the filter as a tag, and skip every message.
-func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *subscription, addr string) error {
+func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *client.Subscription, addr string) error {
 	askedBefore := p.checked == sub.Expression && p.checkedBy == addr
 	if !sub.SQL || askedBefore {
 		return nil
 	}
-	req, body, wire := remoting.NewRequest(remoting.CheckClientConfig), fastjson.OpenObject(nil), sub.wire()
+	req, body := remoting.NewRequest(remoting.CheckClientConfig), fastjson.OpenObject(nil)
 	body.Text("clientId", c.net.ID())
 	body.Text("group", c.group)
-	body.B = wire.AppendJSON(body.Key("subscriptionData"))
+	body.B = client.AppendSubscription(body.Key("subscriptionData"), sub)
 	req.Body = body.Close()
 	if _, err := c.net.Do(ctx, addr, req); err != nil {
 		return fmt.Errorf("check the SQL92 filter: %w", err)
@@ -169,7 +169,7 @@ func (c *Consumer) pullCount(p *queueState) int {
 	return p.size.next(p.free(c.limits))
 }
 
-func (c *Consumer) pullRequest(p *queueState, sub *subscription, offset int64, slave bool) *remoting.Command {
+func (c *Consumer) pullRequest(p *queueState, sub *client.Subscription, offset int64, slave bool) *remoting.Command {
 	flags, commit, version := int64(pullMayWait), int64(0), int64(0)
 	if c.active {
 		flags |= pullSubscribe
@@ -186,7 +186,7 @@ func (c *Consumer) pullRequest(p *queueState, sub *subscription, offset int64, s
 		remoting.String("consumerGroup", c.group), remoting.String("topic", p.queue.Topic), remoting.Int("queueId", int64(p.queue.QueueID)),
 		remoting.Int("queueOffset", offset), remoting.Int("maxMsgNums", int64(c.pullCount(p))), remoting.Int("sysFlag", flags),
 		remoting.Int("commitOffset", commit), remoting.Int("suspendTimeoutMillis", pullSuspend.Milliseconds()),
-		remoting.Int("subVersion", version), remoting.String("expressionType", sub.expressionType()), remoting.String("bname", p.queue.BrokerName),
+		remoting.Int("subVersion", version), remoting.String("expressionType", sub.Type()), remoting.String("bname", p.queue.BrokerName),
 		remoting.Bool(remoting.FieldLargePull, true))
 	if c.active {
 		req.Fields = append(req.Fields, remoting.String("subscription", sub.Expression))

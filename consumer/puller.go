@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
@@ -125,7 +126,7 @@ func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue)
 			p.unassign(ctx, q)
 		}
 	}
-	subs := map[string]*subscription{}
+	subs := map[string]*client.Subscription{}
 	for _, q := range queues {
 		if subs[q.Topic] != nil {
 			continue
@@ -167,7 +168,7 @@ func (p *Puller) unassign(ctx context.Context, q *queueState) {
 }
 
 // add starts reading a queue unless it is already assigned.
-func (p *Puller) add(ctx context.Context, q Queue, s *subscription) error {
+func (p *Puller) add(ctx context.Context, q Queue, s *client.Subscription) error {
 	c := p.c
 	c.mu.Lock()
 	_, here := c.queues[q]
@@ -356,10 +357,7 @@ func (p *Puller) Stats() Stats { return p.c.Stats() }
 // [Puller.Commit] has acknowledged them.
 func (p *Puller) Close(ctx context.Context) error {
 	if p.noSave {
-		p.c.mu.Lock()
-		held := slices.Collect(maps.Values(p.c.queues))
-		p.c.mu.Unlock()
-		for _, q := range held {
+		for _, q := range p.c.held() {
 			p.unassign(ctx, q)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -23,7 +24,7 @@ type entry struct {
 // goroutines. Java: ProcessQueue.
 type queueState struct {
 	queue Queue
-	sub   atomic.Pointer[subscription]
+	sub   atomic.Pointer[client.Subscription]
 
 	ctx    context.Context // ends when the queue is released or the consumer stops
 	cancel context.CancelFunc
@@ -73,7 +74,7 @@ type queueState struct {
 	half    int
 }
 
-func newQueueState(ctx context.Context, q Queue, s *subscription, offset int64, stored bool) *queueState {
+func newQueueState(ctx context.Context, q Queue, s *client.Subscription, offset int64, stored bool) *queueState {
 	p := &queueState{queue: q, isNew: !stored, next: offset, last: offset - 1, pulled: make(chan struct{}, 1)}
 	p.sub.Store(s)
 	p.ctx, p.cancel = context.WithCancel(ctx)

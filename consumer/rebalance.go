@@ -17,16 +17,9 @@ type member struct{ c *Consumer }
 // Heartbeat implements client.Consumer.
 func (m member) Heartbeat() client.ConsumerData {
 	c := m.c
-	d := client.ConsumerData{Group: c.group, Passive: !c.active, Broadcast: c.opts.Broadcast, From: c.opts.From.wire()}
-	for _, s := range c.subscriptions() {
-		d.Subscriptions = append(d.Subscriptions, s.wire())
+	return client.ConsumerData{
+		Group: c.group, Passive: !c.active, Broadcast: c.opts.Broadcast, From: c.opts.From.wire(), Subscriptions: c.subscriptions(),
 	}
-	return d
-}
-
-// wire converts the subscription for a heartbeat.
-func (s *subscription) wire() client.Subscription {
-	return client.Subscription{Topic: s.Topic, Expression: s.Expression, Tags: s.Tags, Codes: s.Codes, Version: s.Version, Type: s.expressionType()}
 }
 
 // MembersChanged implements client.Consumer.
@@ -38,13 +31,13 @@ func (m member) Serve(ctx context.Context, _ *remoting.Conn, req *remoting.Comma
 }
 
 // subscriptions returns the current subscriptions, sorted by topic. They are immutable.
-func (c *Consumer) subscriptions() (list []*subscription) {
+func (c *Consumer) subscriptions() (list []*client.Subscription) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.subs {
 		list = append(list, s)
 	}
-	slices.SortFunc(list, func(a, b *subscription) int { return route.CompareText(a.Topic, b.Topic) })
+	slices.SortFunc(list, func(a, b *client.Subscription) int { return route.CompareText(a.Topic, b.Topic) })
 	return list
 }
 
@@ -114,7 +107,7 @@ func (c *Consumer) rebalance(ctx context.Context) bool {
 		complete = complete && ok
 	}
 	for _, p := range c.held() { // unsubscribed topics
-		if !slices.ContainsFunc(subs, func(s *subscription) bool { return s.Topic == p.queue.Topic }) {
+		if !slices.ContainsFunc(subs, func(s *client.Subscription) bool { return s.Topic == p.queue.Topic }) {
 			c.releaseQueue(ctx, p)
 		}
 	}
@@ -127,7 +120,7 @@ func (c *Consumer) rebalance(ctx context.Context) bool {
 
 // resolveRoutes looks up missing routes and announces this member to their brokers. It reports whether all routes are
 // known.
-func (c *Consumer) resolveRoutes(ctx context.Context, subs []*subscription) bool {
+func (c *Consumer) resolveRoutes(ctx context.Context, subs []*client.Subscription) bool {
 	complete, fresh := true, false
 	for _, s := range subs {
 		if c.net.Cached(s.Topic) != nil {
@@ -178,7 +171,7 @@ func (c *Consumer) members(ctx context.Context, topic string) ([]string, error) 
 }
 
 // applyShare releases a topic's queues that are not in share and acquires the new ones.
-func (c *Consumer) applyShare(ctx context.Context, s *subscription, share []Queue) (changed, complete bool) {
+func (c *Consumer) applyShare(ctx context.Context, s *client.Subscription, share []Queue) (changed, complete bool) {
 	for _, p := range c.held() {
 		if p.queue.Topic == s.Topic && !slices.Contains(share, p.queue) {
 			c.releaseQueue(ctx, p)
@@ -200,7 +193,7 @@ func (c *Consumer) applyShare(ctx context.Context, s *subscription, share []Queu
 
 // acquireQueue starts consuming a queue. taken is true if the queue is new, and ok is true if it is now held. An orderly
 // consumer acquires only locked queues.
-func (c *Consumer) acquireQueue(ctx context.Context, q Queue, s *subscription, locked map[Queue]time.Time) (taken, ok bool) {
+func (c *Consumer) acquireQueue(ctx context.Context, q Queue, s *client.Subscription, locked map[Queue]time.Time) (taken, ok bool) {
 	c.mu.Lock()
 	_, here := c.queues[q]
 	_, leaving := c.leaving[q]
@@ -306,7 +299,7 @@ func (c *Consumer) storeLast(ctx context.Context, p *queueState) error {
 }
 
 // bumpVersions renews the subscription versions, as the Java client does when its queues change.
-func (c *Consumer) bumpVersions(subs []*subscription) {
+func (c *Consumer) bumpVersions(subs []*client.Subscription) {
 	now := time.Now().UnixMilli()
 	c.mu.Lock()
 	defer c.mu.Unlock()

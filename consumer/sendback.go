@@ -140,18 +140,18 @@ func (c *Consumer) callWithTimeout(ctx context.Context, addr string, req *remoti
 // A retried message has WAIT=false, which the copy must not inherit.
 func (c *Consumer) retryProperties(m *message.Received, times, level int32) (message.Properties, error) {
 	p := m.Properties
-	for _, name := range []string{message.PropertyTransactionPrepared, message.PropertyWait, propertyReconsume, propertyMaxReconsume} {
+	for _, name := range []string{message.PropertyTransactionPrepared, message.PropertyWait, message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes} {
 		p = p.Delete(name)
 	}
 	if level <= 0 {
 		level = retryDelay + times - 1
 	}
-	origin, ok := p.Get(propertyOriginID)
+	origin, ok := p.Get(message.PropertyOriginMessageID)
 	if !ok {
 		origin = m.ID()
 	}
 	for _, v := range []struct{ name, value string }{
-		{propertyOriginID, origin},
+		{message.PropertyOriginMessageID, origin},
 		{message.PropertyRetryTopic, c.net.Namespace().Wrap(m.Topic)},
 		{message.PropertyDelay, strconv.Itoa(int(level))},
 	} {
@@ -162,10 +162,3 @@ func (c *Consumer) retryProperties(m *message.Received, times, level int32) (mes
 	}
 	return p, nil
 }
-
-// Properties of retried messages.
-const (
-	propertyOriginID     = "ORIGIN_MESSAGE_ID"
-	propertyReconsume    = "RECONSUME_TIME"
-	propertyMaxReconsume = "MAX_RECONSUME_TIMES"
-)

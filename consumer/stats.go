@@ -78,9 +78,8 @@ func (p *queueState) progress() Progress {
 }
 
 // Progress returns the progress of this member's current queues, sorted.
-func (c *Consumer) Progress() []Progress { return progressOf(c.held()) }
-
-func progressOf(list []*queueState) []Progress {
+func (c *Consumer) Progress() []Progress {
+	list := c.held()
 	progress := make([]Progress, len(list))
 	for i, p := range list {
 		progress[i] = p.progress()

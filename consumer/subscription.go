@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -25,25 +26,10 @@ const sqlMark = "\x01SQL92 "
 // enablePropertyFilter=true. See docs/operate/filters.md for the language.
 func SQL92(condition string) string { return sqlMark + condition }
 
-// subscription selects messages of one topic by tag or by SQL92.
-type subscription struct {
-	Topic string
-	// Expression is the original text, except that "" becomes "*".
-	Expression string
-	// SQL reports that Expression is a condition in SQL92.
-	SQL bool
-	// Tags and Codes are the tags and their Java hash codes, in the order of the expression; none means all messages.
-	Tags  []string
-	Codes []int32
-	// Version is the time of the last change, in Unix milliseconds. A broker refuses pulls with a newer version than it
-	// knows.
-	Version int64
-}
-
 // parseSubscription parses "tag1 || tag2" or a result of [SQL92]. "*" and "" match all messages.
 // An error matches [ErrExpression].
-func parseSubscription(topic, expression string, log *slog.Logger) (*subscription, error) {
-	s := &subscription{Topic: topic}
+func parseSubscription(topic, expression string, log *slog.Logger) (*client.Subscription, error) {
+	s := &client.Subscription{Topic: topic}
 	if s.Expression, s.SQL = strings.CutPrefix(expression, sqlMark); s.SQL {
 		parsed, err := filter.ParseSelector(s.Expression)
 		if err != nil {
@@ -68,17 +54,4 @@ func parseSubscription(topic, expression string, log *slog.Logger) (*subscriptio
 		return nil, fmt.Errorf("%w of topic %s: no tag in %q", ErrExpression, topic, expression)
 	}
 	return s, nil
-}
-
-// Takes reports whether the subscription matches a tag. The client checks again because brokers compare only hashes.
-func (s *subscription) Takes(tag string) bool {
-	return len(s.Tags) == 0 || tag != "" && slices.Contains(s.Tags, tag)
-}
-
-// expressionType returns the protocol's name for the language of the expression.
-func (s *subscription) expressionType() string {
-	if s.SQL {
-		return "SQL92"
-	}
-	return "TAG"
 }

@@ -16,14 +16,11 @@ type tracer struct {
 	to trace.Dispatcher
 }
 
-// propertyTraceOn is "false" in the messages of a broker that wants no trace.
-const propertyTraceOn = "TRACE_ON"
-
 // before traces the start of a listener call, and returns a record for each traced message of the batch.
 func (t *tracer) before(b *Batch) (records []trace.Record) {
 	call := trace.Record{Kind: trace.SubBefore, Time: time.Now().UnixMilli(), Success: true, Group: t.c.opts.Group, RequestID: t.c.net.UniqueID()}
 	for _, m := range b.Messages {
-		if m.Property(propertyTraceOn) == "false" {
+		if m.Property(message.PropertyTraceSwitch) == "false" { // the broker wants no trace
 			continue
 		}
 		r := call

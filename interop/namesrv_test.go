@@ -94,7 +94,7 @@ func TestMqadminWorksWithOurNameServer(t *testing.T) {
 		return
 	}
 	l := wireLines()[1]
-	o := startOurs(t, namesrv.Options{KVConfigPath: t.TempDir() + "/kvConfig.json"})
+	o := startOurs(t, namesrv.Options{Home: t.TempDir()})
 	broker := l.startBroker(t, o.addr, nil)
 	tool := &mqadmin{t, l.startJava(t, t.TempDir(), true, "rocketstore.interop.WireDriver"), o.addr}
 	eventually(t, patience, broker, "registration", func() bool { return len(o.brokers(t, "TBW102")) == 1 })

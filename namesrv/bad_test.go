@@ -54,7 +54,7 @@ func TestNamesThatCannotBeAreRefusedClearly(t *testing.T) {
 }
 
 func TestABombIsNotInflated(t *testing.T) {
-	inWorld(t, &namesrv.Options{MaxInflated: 1 << 20}, func(t *testing.T, w *world) {
+	inWorld(t, namesrv.OptionsWithMaxInflated(1<<20), func(t *testing.T, w *world) {
 		b := brokerA()
 		b.compressed = true
 		for i := range 50_000 {

@@ -10,7 +10,7 @@
 // A [Server] keeps five tables in memory, under one lock: topics (the queues of a topic by broker), brokers (the addresses
 // of a broker name by id), clusters, live brokers (by address: last report, data version, connection), and filter servers.
 // After a restart the brokers' next reports fill them again. Only the key-value configuration is on disk, as one JSON file
-// that is replaced at each change ([Options.KVConfigPath]); its previous content stays in a .bak file.
+// that is replaced at each change (namesrv/kvConfig.json in [Options.Home]); its previous content stays in a .bak file.
 //
 // A broker disappears from the tables when it unregisters, when the connection of its latest report ends, or when it has
 // not reported for [Options.BrokerTimeout]. Several name servers do not talk to each other; brokers report to all of them.

@@ -1,48 +1,18 @@
 package namesrv
 
-// EventKind is what happened to a broker.
-type EventKind int
+// event is what happened to a broker.
+type event int
 
-// The kinds of events.
 const (
-	// BrokerRegistered is the first report of a broker.
-	BrokerRegistered EventKind = iota + 1
-	// BrokerUnregistered: the broker unregistered.
-	BrokerUnregistered
-	// BrokerLost: the connection of the broker's latest report ended.
-	BrokerLost
-	// BrokerExpired: the broker did not report in time.
-	BrokerExpired
+	brokerRegistered event = iota // its first report
+	brokerUnregistered
+	brokerLost    // the connection of its latest report ended
+	brokerExpired // it did not report in time
 )
 
-// String returns the name of the kind.
-func (k EventKind) String() string {
-	switch k {
-	case BrokerRegistered:
-		return "registered"
-	case BrokerUnregistered:
-		return "unregistered"
-	case BrokerLost:
-		return "connection lost"
-	case BrokerExpired:
-		return "expired"
-	}
-	return "unknown"
-}
-
-// Event is a change of the known brokers.
-type Event struct {
-	Kind          EventKind
-	Cluster, Name string
-	ID            int64
-	Addr          string
-}
-
-// report sends a change to the log and to the embedding program.
-func (s *Server) report(kind EventKind, who identity) {
-	s.opts.Logger.Info("broker "+kind.String(), "cluster", who.cluster, "broker", who.name, "id", who.id, "addr", who.addr)
-	s.figures.events[kind].Add(1)
-	if s.opts.Events != nil {
-		s.opts.Events(Event{Kind: kind, Cluster: who.cluster, Name: who.name, ID: who.id, Addr: who.addr})
-	}
+// report logs and counts a change of the known brokers.
+func (s *Server) report(e event, who identity) {
+	text := [...]string{brokerRegistered: "registered", brokerUnregistered: "unregistered", brokerLost: "connection lost", brokerExpired: "expired"}[e]
+	s.opts.Logger.Info("broker "+text, "cluster", who.cluster, "broker", who.name, "id", who.id, "addr", who.addr)
+	s.figures.events[e].Add(1)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Inconsistencies says what contradicts what in the tables of s.
@@ -65,3 +66,18 @@ func (s *Server) LiveAddrs() []string {
 	defer s.tables.mu.RUnlock()
 	return slices.Sorted(maps.Keys(s.tables.live))
 }
+
+// With applies the text of some settings, and panics if one is refused or unknown.
+func (o *Options) With(text string) *Options {
+	unknown, err := o.SetProperties(text)
+	if err != nil || len(unknown) > 0 {
+		panic(fmt.Sprint(text, unknown, err))
+	}
+	return o
+}
+
+// OptionsWithClock returns options with another clock for the tables.
+func OptionsWithClock(now func() time.Time) *Options { return &Options{now: now} }
+
+// OptionsWithMaxInflated returns options with another limit for decompressed registrations.
+func OptionsWithMaxInflated(n int64) *Options { return &Options{maxInflated: n} }

@@ -99,12 +99,12 @@ func (s *Server) registerBroker(c *remoting.Conn, req *remoting.Command) (*remot
 		return nil, err
 	}
 	c.SignIn(share.At(c.RemoteAddrPort()))
-	done := s.tables.register(s.opts.Now(), r)
+	done := s.tables.register(s.opts.now(), r)
 	switch {
 	case done.ignored:
 		s.opts.Logger.Warn("registration of a deposed broker ignored", "broker", r.name, "id", r.id, "addr", r.addr)
 	case done.first:
-		s.report(BrokerRegistered, r.identity)
+		s.report(brokerRegistered, r.identity)
 	}
 	if done.rival != "" {
 		s.opts.Logger.Warn("two brokers have the same name and id, and clients find only the one that registered last: give one of them another brokerName or brokerId",
@@ -129,7 +129,7 @@ func (s *Server) readReport(c *remoting.Conn, req *remoting.Command) (*report, e
 	r := &report{identity: readIdentity(f), haAddr: strings.Clone(f.Text("haServerAddr")), conn: c, zone: strings.Clone(req.Fields.Get("__ZONE_NAME"))}
 	checksum := f.OptInt32("bodyCrc32", 0)
 	r.onlyNew = f.OptBool(route.FieldOnlyNew)
-	r.deletesMissing = s.current().DeleteMissingTopics
+	r.deletesMissing = s.current().deleteMissingTopics
 	r.timeout = millis(f.OptInt64("heartbeatTimeoutMillis", 0))
 	if f.OptBool("enableActingMaster") || req.Fields.Get("enableActingMaster") == "false" {
 		r.acting = new(f.OptBool("enableActingMaster"))
@@ -158,7 +158,7 @@ func (s *Server) readReport(c *remoting.Conn, req *remoting.Command) (*report, e
 	}
 	defer func() { <-s.decoding }()
 	body, err := route.ParseRegistration(req.Body, route.RegistrationForm{
-		Version: req.Version, Compressed: f.OptBool("compressed"), MaxBytes: s.opts.MaxInflated,
+		Version: req.Version, Compressed: f.OptBool("compressed"), MaxBytes: s.opts.maxInflated,
 	})
 	if err != nil {
 		return nil, err
@@ -175,7 +175,7 @@ func (s *Server) unregisterBroker(_ *remoting.Conn, req *remoting.Command) (*rem
 		return nil, err
 	}
 	if s.tables.unregister(who) {
-		s.report(BrokerUnregistered, who)
+		s.report(brokerUnregistered, who)
 	}
 	return req.Reply(remoting.Success), nil
 }
@@ -187,7 +187,7 @@ func (s *Server) brokerHeartbeat(c *remoting.Conn, req *remoting.Command) (*remo
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	s.tables.refresh(s.opts.Now(), addr, c)
+	s.tables.refresh(s.opts.now(), addr, c)
 	return req.Reply(remoting.Success), nil
 }
 
@@ -202,7 +202,7 @@ func (s *Server) queryDataVersion(c *remoting.Conn, req *remoting.Command) (*rem
 	if err != nil {
 		return nil, err
 	}
-	stored, changed := s.tables.compare(s.opts.Now(), who.addr, v, c)
+	stored, changed := s.tables.compare(s.opts.now(), who.addr, v, c)
 	resp := req.Reply(remoting.Success, remoting.Bool("changed", changed))
 	if stored != nil {
 		resp.Body = stored.AppendJSON(nil, false)
@@ -231,7 +231,7 @@ func (s *Server) getRoute(_ *remoting.Conn, req *remoting.Command) (*remoting.Co
 		s.figures.absent.Add(1)
 		return req.Refuse(remoting.TopicNotExist, "No topic route info in name server for the topic: %s", topic), nil
 	}
-	if s.current().OrderMessages {
+	if s.current().orderMessages {
 		r.OrderConf, _ = s.kv.get(orderNamespace, topic)
 	}
 	resp := req.Reply(remoting.Success)

@@ -99,9 +99,9 @@ func (s *Server) updateConfig(c *remoting.Conn, req *remoting.Command) (*remotin
 	if err != nil {
 		return nil, err
 	}
-	if s.opts.ConfigStorePath != "" {
-		if err := safefile.WriteFileWithBackup(s.opts.ConfigStorePath, []byte(changed.properties()), 0o640); safefile.Unwritable(err) {
-			s.opts.Logger.Warn("cannot save the change, so it lasts until the name server stops", "file", s.opts.ConfigStorePath, "err", err)
+	if s.opts.configStorePath != "" {
+		if err := safefile.WriteFileWithBackup(s.opts.configStorePath, []byte(changed.properties()), 0o640); safefile.Unwritable(err) {
+			s.opts.Logger.Warn("cannot save the change, so it lasts until the name server stops", "file", s.opts.configStorePath, "err", err)
 		} else if err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package namesrv_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -85,7 +86,7 @@ func TestAKeyThatCannotBeSavedIsNotTaken(t *testing.T) {
 	dir := t.TempDir()
 	blocked := filepath.Join(dir, "file")
 	require.NoError(t, os.WriteFile(blocked, nil, 0o600))
-	inWorld(t, &namesrv.Options{KVConfigPath: filepath.Join(dir, "sub", "kv.json")}, func(t *testing.T, w *world) {
+	inWorld(t, new(namesrv.Options).With("kvConfigPath="+filepath.ToSlash(filepath.Join(dir, "sub", "kv.json"))), func(t *testing.T, w *world) {
 		p := w.peer()
 		put(p, "ns", "k", "v")
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, "sub")))
@@ -98,7 +99,7 @@ func TestAKeyThatCannotBeSavedIsNotTaken(t *testing.T) {
 
 func TestOrderedTopicsAreInTheRouteIfAsked(t *testing.T) {
 	for _, on := range []bool{false, true} {
-		inWorld(t, &namesrv.Options{OrderMessages: on}, func(t *testing.T, w *world) {
+		inWorld(t, new(namesrv.Options).With(fmt.Sprint("orderMessageEnable=", on)), func(t *testing.T, w *world) {
 			p := w.peer()
 			p.register(brokerA())
 			put(p, "ORDER_TOPIC_CONFIG", "T1", "a:4")
@@ -110,13 +111,14 @@ func TestOrderedTopicsAreInTheRouteIfAsked(t *testing.T) {
 }
 
 func TestAnEditedKeyValueFileIsNeverReplacedByItsBackup(t *testing.T) {
-	o := &namesrv.Options{KVConfigPath: filepath.Join(t.TempDir(), "kvConfig.json")}
-	require.NoError(t, os.WriteFile(o.KVConfigPath+".bak", []byte(`{"configTable":{"ns":{"a":"old"}}}`), 0o600))
-	require.NoError(t, os.WriteFile(o.KVConfigPath, []byte("\ufeff{ // edited\r\n configTable:{'ns':{'a':'new',}}}"), 0o600))
+	file := filepath.Join(t.TempDir(), "kvConfig.json")
+	o := new(namesrv.Options).With("kvConfigPath=" + filepath.ToSlash(file))
+	require.NoError(t, os.WriteFile(file+".bak", []byte(`{"configTable":{"ns":{"a":"old"}}}`), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte("\ufeff{ // edited\r\n configTable:{'ns':{'a':'new',}}}"), 0o600))
 	inWorld(t, o, func(t *testing.T, w *world) {
 		require.Equal(t, "new", get(w.peer(), "ns", "a").Fields.Get("value"))
 	})
-	require.NoError(t, os.WriteFile(o.KVConfigPath, []byte(`{"configTable":{"ns":{"a" "new"}}}`), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte(`{"configTable":{"ns":{"a" "new"}}}`), 0o600))
 	_, err := namesrv.New(o)
 	require.ErrorContains(t, err, "correct the file")
 }

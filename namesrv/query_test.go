@@ -62,9 +62,9 @@ func TestClusterAndTopicListsTellWhatThereIs(t *testing.T) {
 		p, b := w.peer(), brokerA()
 		names := func(code int32, fields ...remoting.Field) []string {
 			t.Helper()
-			l, err := route.ParseTopicList(p.ask(code, fields...).Body)
-			require.NoError(t, err)
-			return l.Topics
+			var l struct{ TopicList []string }
+			require.NoError(t, json.Unmarshal(p.ask(code, fields...).Body, &l))
+			return l.TopicList
 		}
 		require.Empty(t, names(remoting.GetAllTopics))
 		b.topics[0].SysFlag = 1
@@ -82,9 +82,7 @@ func TestClusterAndTopicListsTellWhatThereIs(t *testing.T) {
 		require.Equal(t, []string{"T1"}, names(remoting.GetUnitTopics))
 		require.Equal(t, []string{"T2"}, names(remoting.GetUnitSubTopics))
 		require.Equal(t, []string{"T2"}, names(remoting.GetUnitSubNotUnitTopics))
-		system, err := route.ParseTopicList(p.ask(remoting.GetSystemTopics).Body)
-		require.NoError(t, err)
-		require.Equal(t, &route.TopicList{Topics: []string{"c1", "c2", "a", "b"}, BrokerAddr: b.addr}, system)
+		require.JSONEq(t, `{"brokerAddr":"`+b.addr+`","topicList":["c1","c2","a","b"]}`, string(p.ask(remoting.GetSystemTopics).Body))
 
 		info, err := route.ParseCluster(p.ask(remoting.GetClusterInfo).Body)
 		require.NoError(t, err)
@@ -144,7 +142,7 @@ func TestMissingFieldsAreNamed(t *testing.T) {
 }
 
 func TestAServerThatWaitsForItsTablesSaysSo(t *testing.T) {
-	inWorld(t, &namesrv.Options{WaitForService: true}, func(t *testing.T, w *world) {
+	inWorld(t, new(namesrv.Options).With("needWaitForService=true"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.register(brokerA())
 		resp := p.ask(remoting.GetRouteByTopic, remoting.String("topic", "T1"))

@@ -1,6 +1,8 @@
 package namesrv_test
 
 import (
+	"log/slog"
+	"regexp"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -14,7 +16,7 @@ import (
 )
 
 func TestASilentBrokerGoesAfterItsTime(t *testing.T) {
-	inWorld(t, &namesrv.Options{Idle: time.Hour}, func(t *testing.T, w *world) {
+	inWorld(t, new(namesrv.Options).With("serverChannelMaxIdleTimeSeconds=3600"), func(t *testing.T, w *world) {
 		b := brokerA()
 		p := w.peer()
 		p.register(b) // at 0 s; scans come at 5, 15, … 125 s
@@ -33,7 +35,7 @@ func TestASilentBrokerGoesAfterItsTime(t *testing.T) {
 }
 
 func TestAtExactlyItsTimeABrokerStays(t *testing.T) {
-	inWorld(t, &namesrv.Options{Idle: time.Hour}, func(t *testing.T, w *world) {
+	inWorld(t, new(namesrv.Options).With("serverChannelMaxIdleTimeSeconds=3600"), func(t *testing.T, w *world) {
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		w.peer().register(brokerA()) // at 5 s, the scan of 125 s finds it exactly 120 s old
@@ -59,7 +61,7 @@ func TestTheClockOfTheTablesIsTheOneGiven(t *testing.T) {
 		defer mu.Unlock()
 		return now
 	}
-	inWorld(t, &namesrv.Options{Now: clock}, func(t *testing.T, w *world) {
+	inWorld(t, namesrv.OptionsWithClock(clock), func(t *testing.T, w *world) {
 		w.peer().register(brokerA())
 		time.Sleep(100 * time.Second) // ten scans, and no time has passed
 		synctest.Wait()
@@ -141,14 +143,9 @@ func TestASilentConnectionCountsAsDeath(t *testing.T) {
 	})
 }
 
-func TestEventsTellOfBrokersThatComeAndGo(t *testing.T) {
-	var mu sync.Mutex
-	var seen []string
-	o := &namesrv.Options{Events: func(e namesrv.Event) {
-		mu.Lock()
-		defer mu.Unlock()
-		seen = append(seen, e.Kind.String()+" "+e.Cluster+"/"+e.Name)
-	}}
+func TestTheLogTellsOfBrokersThatComeAndGo(t *testing.T) {
+	log := &lines{}
+	o := &namesrv.Options{Logger: slog.New(slog.NewTextHandler(log, nil))}
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p, b := w.peer(), brokerA()
 		p.register(b)
@@ -159,8 +156,10 @@ func TestEventsTellOfBrokersThatComeAndGo(t *testing.T) {
 		p.register(b)
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		mu.Lock()
-		defer mu.Unlock()
+		var seen []string
+		for _, m := range regexp.MustCompile(`"broker (.*)" cluster=(\w+) broker=(\w+)`).FindAllStringSubmatch(log.String(), -1) {
+			seen = append(seen, m[1]+" "+m[2]+"/"+m[3])
+		}
 		require.Equal(t, []string{"registered c1/a", "unregistered c1/a", "registered c1/a", "connection lost c1/a", "registered c1/a"}, seen)
 	})
 }

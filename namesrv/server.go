@@ -16,8 +16,8 @@ import (
 // ErrClosed is returned by Serve after Shutdown.
 var ErrClosed = errors.New("name server closed")
 
-// ErrInvalidArgument is returned by the methods of a nil server.
-var ErrInvalidArgument = errors.New("invalid argument: no name server")
+// errNoServer is returned by the methods of a nil server.
+var errNoServer = errors.New("invalid argument: no name server")
 
 // Server is a name server. Its methods may be called from many goroutines.
 type Server struct {
@@ -26,7 +26,7 @@ type Server struct {
 	kv     *kvStore
 	net    *remoting.Server
 
-	// decoding limits how many registrations are decoded at the same time, because each may take MaxInflated.
+	// decoding limits how many registrations are decoded at the same time, because each may take maxInflated.
 	decoding chan struct{}
 	figures  figures
 
@@ -50,7 +50,7 @@ func New(o *Options) (*Server, error) {
 		return nil, fmt.Errorf("name server options: %w", err)
 	}
 	s := &Server{opts: opts, live: opts, tables: newTables(), decoding: make(chan struct{}, 4)}
-	if s.kv, err = openKV(opts.KVConfigPath, opts.Logger); err != nil {
+	if s.kv, err = openKV(opts.kvConfigPath, opts.Logger); err != nil {
 		return nil, err
 	}
 	encryption, err := remoting.ServerTLSOf(&opts.TLS, opts.Logger)
@@ -58,8 +58,8 @@ func New(o *Options) (*Server, error) {
 		return nil, fmt.Errorf("name server options: %w", err)
 	}
 	s.net, err = remoting.NewServer(&remoting.ServerOptions{
-		Handler: s.handle, Sequential: true, OnClose: s.connectionLost, TLS: encryption, MaxFrame: opts.MaxFrame,
-		MaxConns: opts.MaxConns, Idle: opts.Idle, Logger: opts.Logger,
+		Handler: s.handle, Sequential: true, OnClose: s.connectionLost, TLS: encryption, MaxFrame: opts.maxFrame,
+		MaxConns: opts.maxConns, Idle: opts.idle, Logger: opts.Logger,
 		Screen: func(c *remoting.Conn, _ *remoting.Command) { c.Keep(share.At(c.RemoteAddrPort())) }, // only a registration signs in
 	})
 	if err != nil {
@@ -73,7 +73,7 @@ func New(o *Options) (*Server, error) {
 // everything at once. It closes l. The timers start with the first call. It may be called for several listeners.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	if s == nil {
-		return ErrInvalidArgument
+		return errNoServer
 	}
 	if !s.serving.Enter() {
 		return errors.Join(ErrClosed, l.Close())
@@ -98,7 +98,7 @@ func (s *Server) Ready() bool {
 // the same.
 func (s *Server) Shutdown(ctx context.Context) error {
 	if s == nil {
-		return ErrInvalidArgument
+		return errNoServer
 	}
 	if s.serving.End() {
 		s.opts.Logger.Info("name server stops")
@@ -112,9 +112,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // startTimers starts the scan and the periodic print.
 func (s *Server) startTimers() {
-	s.began.Store(s.opts.Now().UnixNano())
-	s.every(s.opts.ScanFirst, s.opts.ScanEvery, s.scan)
-	s.every(s.opts.PrintEvery, s.opts.PrintEvery, s.print)
+	s.began.Store(s.opts.now().UnixNano())
+	s.every(5*time.Second, s.opts.ScanEvery, s.scan)
+	s.every(s.opts.printEvery, s.opts.printEvery, s.print)
 }
 
 // every calls f after the time first, and then once in each period until the server stops.
@@ -124,9 +124,9 @@ func (s *Server) every(first, period time.Duration, f func()) {
 
 // scan removes the brokers that have not reported in time, and closes their connections.
 func (s *Server) scan() {
-	gone, conns := s.tables.expired(s.opts.Now(), s.opts.BrokerTimeout)
+	gone, conns := s.tables.expired(s.opts.now(), s.opts.BrokerTimeout)
 	for _, who := range gone {
-		s.report(BrokerExpired, who)
+		s.report(brokerExpired, who)
 	}
 	for _, c := range conns {
 		c.Close()
@@ -136,7 +136,7 @@ func (s *Server) scan() {
 // connectionLost removes the brokers whose latest report came through c.
 func (s *Server) connectionLost(c *remoting.Conn) {
 	for _, who := range s.tables.lost(c) {
-		s.report(BrokerLost, who)
+		s.report(brokerLost, who)
 	}
 }
 
@@ -150,10 +150,10 @@ func (s *Server) print() {
 	s.kv.print(log)
 }
 
-// settled reports whether the tables had time to fill, if WaitForService requires it.
+// settled reports whether the tables had time to fill, if waitForService requires it.
 func (s *Server) settled() bool {
 	s.mu.Lock()
-	wait := s.live.WaitForService
+	wait := s.live.waitForService
 	s.mu.Unlock()
-	return !wait || s.opts.Now().Sub(time.Unix(0, s.began.Load())) >= s.opts.WaitTime
+	return !wait || s.opts.now().Sub(time.Unix(0, s.began.Load())) >= s.opts.waitTime
 }

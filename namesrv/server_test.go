@@ -26,8 +26,8 @@ import (
 
 func TestANilServerIsAnInvalidArgument(t *testing.T) {
 	var s *namesrv.Server
-	require.ErrorIs(t, s.Serve(t.Context(), nil), namesrv.ErrInvalidArgument)
-	require.ErrorIs(t, s.Shutdown(t.Context()), namesrv.ErrInvalidArgument)
+	require.ErrorContains(t, s.Serve(t.Context(), nil), "no name server")
+	require.ErrorContains(t, s.Shutdown(t.Context()), "no name server")
 }
 
 func TestWrongOptionsAreNamedAndNothingIsLeft(t *testing.T) {
@@ -110,8 +110,8 @@ func (l *lines) String() string {
 func TestTheTablesArePrintedAtDebugLevel(t *testing.T) {
 	for level, want := range map[slog.Level]bool{slog.LevelDebug: true, slog.LevelInfo: false} {
 		log := &lines{}
-		o := &namesrv.Options{Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})), PrintEvery: 2 * time.Minute}
-		inWorld(t, o, func(t *testing.T, w *world) {
+		o := &namesrv.Options{Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level}))}
+		inWorld(t, o.With("printIntervalMillis=120000"), func(t *testing.T, w *world) {
 			p, b := w.peer(), brokerA()
 			b.filters = []string{"10.0.0.1:1"}
 			put(p, "ns", "k", "hidden")
@@ -129,14 +129,14 @@ func TestTheTablesArePrintedAtDebugLevel(t *testing.T) {
 }
 
 func TestPropertiesHaveTheNamesOfTheOriginal(t *testing.T) {
-	o := &namesrv.Options{Port: 1, OrderMessages: true}
+	o := (&namesrv.Options{Port: 1}).With("orderMessageEnable=true")
 	unknown, err := o.SetProperties("rocketmqHome=/opt/mq\nlistenPort=9999\nbindAddress=127.0.0.2\norderMessageEnable=false\n" +
 		"serverWorkerThreads=8\nserverChannelMaxIdleTimeSeconds=60\nscanNotActiveBrokerInterval=5000\ntls.server.mode=enforcing\n")
 	require.NoError(t, err)
 	require.Equal(t, []string{"serverWorkerThreads"}, unknown)
-	require.Equal(t, &namesrv.Options{
-		Home: "/opt/mq", Port: 9999, BindAddress: "127.0.0.2", Idle: time.Minute, ScanEvery: 5 * time.Second, TLS: network.TLS{Mode: "enforcing"},
-	}, o)
+	require.Equal(t, (&namesrv.Options{
+		Home: "/opt/mq", Port: 9999, BindAddress: "127.0.0.2", ScanEvery: 5 * time.Second, TLS: network.TLS{Mode: "enforcing"},
+	}).With("serverChannelMaxIdleTimeSeconds=60"), o)
 	addr, err := o.Address()
 	require.NoError(t, err)
 	require.Equal(t, "127.0.0.2:9999", addr)
@@ -170,7 +170,7 @@ func TestRefusedPropertiesAreNamedWithWhatIsAllowed(t *testing.T) {
 		"tls.server.keyPassword=secret":     `tls.server.keyPassword = "…": allowed: nothing`,
 	} {
 		_, err := new(namesrv.Options).SetProperties(text)
-		require.ErrorIs(t, err, namesrv.ErrProperty)
+		require.ErrorIs(t, err, properties.ErrRefused)
 		require.ErrorContains(t, err, want)
 	}
 	_, err := new(namesrv.Options).SetProperties(`a=\u12`)
@@ -181,7 +181,7 @@ func TestRefusedPropertiesAreNamedWithWhatIsAllowed(t *testing.T) {
 	addr, err := o.Address()
 	require.NoError(t, err)
 	require.Equal(t, "127.0.0.1:0", addr)
-	_, err = (&namesrv.Options{Idle: -1}).Properties()
+	_, err = (&namesrv.Options{ScanEvery: -1}).Properties()
 	require.Error(t, err)
 }
 

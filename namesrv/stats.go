@@ -8,7 +8,7 @@ import (
 
 // figures count events since the start.
 type figures struct {
-	events [BrokerExpired + 1]atomic.Int64 // by kind
+	events [brokerExpired + 1]atomic.Int64 // by kind
 	routes atomic.Int64                    // requests for a route
 	absent atomic.Int64                    // requests for a route that was not found
 
@@ -36,8 +36,8 @@ func (s *Server) Stats() Stats {
 	n := s.net.Stats()
 	st := Stats{
 		Connections: n.Connections, Accepted: n.Accepted, Refused: n.Refused, FrameErrors: n.FrameErrors,
-		Registered: s.figures.events[BrokerRegistered].Load(), Unregistered: s.figures.events[BrokerUnregistered].Load(),
-		Lost: s.figures.events[BrokerLost].Load(), Expired: s.figures.events[BrokerExpired].Load(),
+		Registered: s.figures.events[brokerRegistered].Load(), Unregistered: s.figures.events[brokerUnregistered].Load(),
+		Lost: s.figures.events[brokerLost].Load(), Expired: s.figures.events[brokerExpired].Load(),
 		Routes: s.figures.routes.Load(), RoutesAbsent: s.figures.absent.Load(),
 	}
 	st.Topics, st.BrokerNames, st.Clusters, st.Brokers = s.tables.sizes()

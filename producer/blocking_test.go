@@ -221,7 +221,7 @@ func TestTheLinesOfALogAreFixedAndEachPartHasItsOwn(t *testing.T) {
 			return nil
 		})
 		_, err = p.Send(t.Context(), msg("T", "x"))
-		require.ErrorIs(t, err, producer.ErrResponse)
+		require.ErrorContains(t, err, "bad send response")
 		require.Equal(t, 1, ours.told("bad send response"))
 		silent := w.broker("b")
 		w.topic("S", 1, silent)

@@ -10,8 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// The errors of a send. After ErrTimeout, ErrDisconnected, ErrResponse or the end of the context, a broker may have stored
-// the message. After ErrConnect, ErrNotSent, ErrTooManyRequests, a routing error or a validation error, the last try stored nothing.
+// The errors of a send. After ErrTimeout, a lost connection, an unreadable answer or the end of the context, a broker may have stored
+// the message. After ErrConnect, ErrTooManyRequests, a routing error or a validation error, the last try stored nothing.
 // [SendError].MayBeStored answers for all tries.
 var (
 	// ErrOptions is matched by all errors about invalid options.
@@ -31,8 +31,6 @@ var (
 	// ErrUnconfirmed means that the broker has stored the message, but with a status other than [OK]. A crash of the broker may
 	// lose it. The send also returns its [Result]. Sending the message again makes a second copy.
 	ErrUnconfirmed = errors.New("the message is stored, but not confirmed")
-	// ErrResponse means that a broker's answer cannot be read; it may have stored the message.
-	ErrResponse = errors.New("bad send response")
 
 	// ErrNoRoute means that neither the topic nor the default topic has a live broker.
 	ErrNoRoute = client.ErrNoRoute
@@ -42,15 +40,14 @@ var (
 	ErrDuplicateGroup = client.ErrDuplicateGroup
 	// ErrConnect means that no connection to a broker could be made.
 	ErrConnect = remoting.ErrConnect
-	// ErrNotSent means that the connection ended before the request was handed to the network.
-	ErrNotSent = remoting.ErrNotSent
 	// ErrTimeout means that the time budget is spent.
 	ErrTimeout = remoting.ErrTimeout
-	// ErrDisconnected means that the connection ended before the answer came.
-	ErrDisconnected = remoting.ErrClosed
 	// ErrTooManyRequests means that the limit of sends in flight is reached: slow down, batch, or raise it.
 	ErrTooManyRequests = remoting.ErrTooManyRequests
 )
+
+// errResponse means that a broker's answer cannot be read; it may have stored the message.
+var errResponse = errors.New("bad send response")
 
 // SendError describes a failed or unconfirmed send.
 type SendError struct {

@@ -77,9 +77,9 @@ func TestWhatIsMissingIsToldOrDoneWithout(t *testing.T) {
 	})
 	for name, o := range map[string]producer.Options{
 		"a hook is nil":                       {Hooks: []producer.SendHook{nil}},
-		"CallbackWorkers is negative":         {CallbackWorkers: -1},
+		"CallbackWorkers -1 is negative":      {CallbackWorkers: -1},
 		"CompressLevel 10 must be between -1": {CompressLevel: 10},
-		`group "" is empty or reserved`:       {Group: "-"},
+		"no group: Group is required":         {Group: "-"},
 	} {
 		o.NameServers = []string{"ns:9876"}
 		if o.Group == "" {

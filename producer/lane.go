@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"slices"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
 // Numbers of unanswered requests of one lane. Below fewFlying, a send leaves at once. From there on, sends that come at the
@@ -237,7 +239,7 @@ func (l *lane) remove(d *load, i int, cause error) (report func()) {
 	to, err := d.riders[i].to, givenUp(l.topic.addr, cause)
 	d.release(i)
 	if _, sent := l.sent[d]; !sent {
-		err = fmt.Errorf("%w: %w", ErrNotSent, err)
+		err = fmt.Errorf("%w: %w", remoting.ErrNotSent, err)
 		if d.live == 0 {
 			l.waiting = slices.DeleteFunc(l.waiting, func(other *load) bool { return other == d })
 		}

@@ -171,7 +171,7 @@ func (d *load) transmit() (batch bool) {
 	var err error
 	switch {
 	case ctx.Err() != nil:
-		err = fmt.Errorf("%w: %w", ErrNotSent, givenUp(addr, ctx.Err()))
+		err = fmt.Errorf("%w: %w", remoting.ErrNotSent, givenUp(addr, ctx.Err()))
 	case d.riders[0].mode == Oneway:
 		d.Answered(nil, p.client.Oneway(ctx, addr, &req.Command))
 	case d.async:

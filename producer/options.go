@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -129,23 +129,6 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// defaultGroup is the Java client's placeholder for an unnamed group.
-const defaultGroup = "DEFAULT_PRODUCER"
-
-var legalGroup = regexp.MustCompile(`^[%|a-zA-Z0-9_-]+$`)
-
-func checkGroup(group string) error {
-	switch {
-	case group == "" || group == defaultGroup:
-		return fmt.Errorf("group %q is empty or reserved; choose a group name", group)
-	case len(group) > 255:
-		return fmt.Errorf("group of %d bytes, at most 255 are allowed", len(group))
-	case !legalGroup.MatchString(group):
-		return fmt.Errorf("group %q may contain only letters, digits and %% | - _; message.EscapeName makes any name valid", group)
-	}
-	return nil
-}
-
 // orDefault returns d if n is 0, 0 if n is negative, and n otherwise.
 func orDefault(n, d int) int {
 	switch {
@@ -162,7 +145,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if o != nil {
 		d = *o
 	}
-	err := errors.Join(checkGroup(d.Group), d.check())
+	err := errors.Join(client.CheckGroup(d.Group, "DEFAULT_PRODUCER"), d.check())
 	d.Dialect = cmp.Or(d.Dialect, dialect.V49())
 	d.SendTimeout = cmp.Or(d.SendTimeout, 3*time.Second)
 	d.Retries = orDefault(d.Retries, 2)
@@ -202,25 +185,17 @@ func (o *Options) withDefaults() (Options, error) {
 
 // check rejects invalid values.
 func (o *Options) check() error {
-	var errs []error
-	for _, v := range []struct {
-		name string
-		n    int64
-	}{
-		{"SendTimeout", int64(o.SendTimeout)},
-		{"TryTimeout", int64(o.TryTimeout)},
-		{"MaxMessageSize", int64(o.MaxMessageSize)},
-		{"MaxPending", int64(o.MaxPending)},
-		{"MaxPendingBytes", o.MaxPendingBytes},
-		{"PendingWait", int64(o.PendingWait)},
-		{"CallbackWorkers", int64(o.CallbackWorkers)},
-		{"DefaultTopicQueues", int64(o.DefaultTopicQueues)},
-		{"CheckWorkers", int64(o.CheckWorkers)},
-		{"CheckQueue", int64(o.CheckQueue)},
-	} {
-		if v.n < 0 {
-			errs = append(errs, remedy.Errorf("%v is negative", remedy.Option(v.name)))
-		}
+	errs := []error{
+		remedy.NotNegative("SendTimeout", o.SendTimeout),
+		remedy.NotNegative("TryTimeout", o.TryTimeout),
+		remedy.NotNegative("MaxMessageSize", o.MaxMessageSize),
+		remedy.NotNegative("MaxPending", o.MaxPending),
+		remedy.NotNegative("MaxPendingBytes", o.MaxPendingBytes),
+		remedy.NotNegative("PendingWait", o.PendingWait),
+		remedy.NotNegative("CallbackWorkers", o.CallbackWorkers),
+		remedy.NotNegative("DefaultTopicQueues", o.DefaultTopicQueues),
+		remedy.NotNegative("CheckWorkers", o.CheckWorkers),
+		remedy.NotNegative("CheckQueue", o.CheckQueue),
 	}
 	if o.CompressLevel < -1 || o.CompressLevel > 9 {
 		errs = append(errs, remedy.Errorf("%v %d must be between -1 and 9", remedy.Option("CompressLevel"), o.CompressLevel))

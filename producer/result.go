@@ -135,7 +135,7 @@ func readResult(resp *remoting.Command, status Status, q Queue, addr string) (Re
 		r.Region = trace.DefaultRegion
 	}
 	if err := f.Err(); err != nil {
-		return Result{}, fmt.Errorf("%w: broker %s: %w", ErrResponse, addr, err)
+		return Result{}, fmt.Errorf("%w: broker %s: %w", errResponse, addr, err)
 	}
 	return r, nil
 }

@@ -14,7 +14,7 @@ import (
 
 // isNetwork reports whether err means that a broker was unreachable or did not respond.
 func isNetwork(err error) bool {
-	return errors.Is(err, ErrConnect) || errors.Is(err, ErrNotSent) || errors.Is(err, ErrTimeout) || errors.Is(err, ErrDisconnected)
+	return errors.Is(err, ErrConnect) || errors.Is(err, remoting.ErrNotSent) || errors.Is(err, ErrTimeout) || errors.Is(err, remoting.ErrClosed)
 }
 
 // mayBeStored reports whether a try may have stored the message. addr is empty if the try found no broker.
@@ -26,7 +26,7 @@ func (p *Producer) mayBeStored(addr string, resp *remoting.Command, err error) b
 		return isVague(resp) && !p.client.IsOurs(addr)
 	}
 	_, refused := errors.AsType[*network.BrokerError](err)
-	neverLeft := addr == "" || errors.Is(err, ErrConnect) || errors.Is(err, ErrNotSent) || errors.Is(err, ErrTooManyRequests)
+	neverLeft := addr == "" || errors.Is(err, ErrConnect) || errors.Is(err, remoting.ErrNotSent) || errors.Is(err, ErrTooManyRequests)
 	return !refused && !neverLeft
 }
 

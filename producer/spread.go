@@ -65,7 +65,7 @@ func (d *load) readSpread(resp *remoting.Command) (shared *batchResult, ids stri
 	addr := d.lane.topic.addr
 	d.outcomes = append(d.outcomes[:0], make([]batchbody.Outcome, len(d.riders))...)
 	if err := batchbody.DecodeOutcomes(d.outcomes, resp.Body); err != nil {
-		return nil, "", fmt.Errorf("%w: broker %s: %w", ErrResponse, addr, err)
+		return nil, "", fmt.Errorf("%w: broker %s: %w", errResponse, addr, err)
 	}
 	status, _ := statusOf(resp.Code)
 	r, err := readResult(resp, status, d.lane.queue, addr)

@@ -93,7 +93,7 @@ func kindOf(err error) int {
 		return kindTimeout
 	case errors.Is(err, ErrConnect) || errors.Is(err, client.ErrNoBroker):
 		return kindConnect
-	case errors.Is(err, ErrNotSent) || errors.Is(err, ErrDisconnected):
+	case errors.Is(err, remoting.ErrNotSent) || errors.Is(err, remoting.ErrClosed):
 		return kindSend
 	case errors.Is(err, ErrNoRoute) || errors.Is(err, ErrNoNameServer):
 		return kindRoute

@@ -129,7 +129,10 @@ func TestRecallReachesItsBrokerWithOnlyTheClientsRights(t *testing.T) {
 }
 
 func TestRoutesCreateTopicsOnlyUpToTheLimit(t *testing.T) {
-	c := dial(t, start(t, broker.Options{MaxTopics: 1}).GRPCAddr())
+	var limited broker.Options
+	_, err := limited.SetProperties("maxTopics=1")
+	require.NoError(t, err)
+	c := dial(t, start(t, limited).GRPCAddr())
 	require.Contains(t, c.route("T"), "broker-a")
 	for _, topic := range []string{"U", "%RETRY%U", "%DLQ%U"} {
 		require.Contains(t, c.query(topic).Status.Message, "raise maxTopics")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -144,31 +145,26 @@ func register[T any](c *Client, members map[string]T, group string, member T) er
 
 // UnregisterProducer removes a group's producer and notifies the brokers. Failures are only logged.
 func (c *Client) UnregisterProducer(ctx context.Context, group string) {
-	c.mu.Lock()
-	_, exists := c.producers[group]
-	delete(c.producers, group)
-	c.mu.Unlock()
-	if exists {
-		c.unregister(ctx, "producerGroup", group)
-	}
+	unregister(ctx, c, c.producers, "producerGroup", group)
 }
 
 // UnregisterConsumer removes a group's consumer and notifies the brokers, which notify the other members.
 func (c *Client) UnregisterConsumer(ctx context.Context, group string) {
-	c.mu.Lock()
-	_, exists := c.consumers[group]
-	delete(c.consumers, group)
-	c.mu.Unlock()
-	if exists {
-		c.unregister(ctx, "consumerGroup", group)
-	}
+	unregister(ctx, c, c.consumers, "consumerGroup", group)
 }
 
-// unregister removes a group from all connected brokers. Other brokers dropped it with the connection.
+// unregister removes a group from members and from all connected brokers. Other brokers dropped it with the connection.
 //
 // It outlasts ctx, because the response also shows that the broker has read all earlier oneway requests. Close would drop those that
 // are still in a connection's buffer, such as the outcome of a transaction.
-func (c *Client) unregister(ctx context.Context, field, group string) {
+func unregister[T any](ctx context.Context, c *Client, members map[string]T, field, group string) {
+	c.mu.Lock()
+	_, exists := members[group]
+	delete(members, group)
+	c.mu.Unlock()
+	if !exists {
+		return
+	}
 	var all sync.WaitGroup
 	for _, addr := range c.routes.addrs() {
 		if !c.rpc.Connected(addr) {
@@ -267,10 +263,7 @@ func (c *Client) deliverReply(ctx context.Context, conn *remoting.Conn, req *rem
 		c.opts.Logger.Debug("reply not acknowledged", "broker", conn.RemoteAddr(), "err", err)
 	}
 	c.mu.RLock()
-	producers := make([]Producer, 0, len(c.producers))
-	for _, p := range c.producers {
-		producers = append(producers, p)
-	}
+	producers := slices.Collect(maps.Values(c.producers))
 	c.mu.RUnlock()
 	if !slices.ContainsFunc(producers, func(p Producer) bool { return p.TakeReply(m) }) {
 		c.opts.Logger.Warn("reply has no pending request", "topic", m.Topic)

@@ -107,7 +107,7 @@ func TestHeartbeatsTellEveryBrokerOfTheGroups(t *testing.T) {
 		require.NoError(t, c.RegisterProducer("PG", &member{}))
 		require.ErrorIs(t, c.RegisterProducer("PG", &member{}), client.ErrDuplicateGroup)
 		require.NoError(t, c.RegisterConsumer("PG", &member{data: client.ConsumerData{
-			Group: "PG", Passive: true, Subscriptions: []client.Subscription{{Topic: "T", Expression: "A", Tags: []string{"A"}, Codes: []int32{65}, Version: 7}},
+			Group: "PG", Passive: true, Subscriptions: []*client.Subscription{{Topic: "T", Expression: "A", Tags: []string{"A"}, Codes: []int32{65}, Version: 7}},
 		}}))
 		_, err := c.Route(t.Context(), "T", nil)
 		require.NoError(t, err)

@@ -1,11 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -23,20 +23,7 @@ type ConsumerData struct {
 	Broadcast bool
 	// From is where a new group begins: CONSUME_FROM_LAST_OFFSET (also for ""), CONSUME_FROM_FIRST_OFFSET or CONSUME_FROM_TIMESTAMP.
 	From          string
-	Subscriptions []Subscription
-}
-
-// Subscription describes one subscribed topic in a heartbeat.
-type Subscription struct {
-	Topic string
-	// Expression is "*" or tags separated by "||". Tags lists the tags and Codes their Java hashes.
-	Expression string
-	Tags       []string
-	Codes      []int32
-	// Version is the time of the last change, ms since 1970.
-	Version int64
-	// Type is TAG (also for "") or SQL92.
-	Type string
+	Subscriptions []*Subscription
 }
 
 // members is a snapshot of a client's registered groups.
@@ -233,73 +220,29 @@ func (c *Client) connectionLost(addr string, _ *remoting.Conn) {
 
 // appendHeartbeat appends a heartbeat body. Keys are in alphabetical order, as fastjson writes them.
 func appendHeartbeat(b []byte, id string, m members) []byte {
-	b = fastjson.AppendString(append(b, `{"clientID":`...), id)
-	b = append(b, `,"consumerDataSet":[`...)
-	for i, k := range m.consumers {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = k.Heartbeat().appendJSON(b)
-	}
-	b = append(b, `],"producerDataSet":[`...)
-	for i, group := range m.producers {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = fastjson.AppendString(append(b, `{"groupName":`...), group)
-		b = append(b, '}')
-	}
-	return append(b, "]}"...)
+	o := fastjson.OpenObject(b)
+	o.Text("clientID", id)
+	o.B = fastjson.AppendArray(o.Key("consumerDataSet"), m.consumers, func(b []byte, k Consumer) []byte { return k.Heartbeat().appendJSON(b) })
+	o.B = fastjson.AppendArray(o.Key("producerDataSet"), m.producers, func(b []byte, group string) []byte {
+		return append(fastjson.AppendString(append(b, `{"groupName":`...), group), '}')
+	})
+	return o.Close()
 }
 
 func (d ConsumerData) appendJSON(b []byte) []byte {
-	from, kind, model := d.From, "CONSUME_ACTIVELY", "CLUSTERING"
-	if from == "" {
-		from = "CONSUME_FROM_LAST_OFFSET"
-	}
+	kind, model := "CONSUME_ACTIVELY", "CLUSTERING"
 	if d.Passive {
 		kind = "CONSUME_PASSIVELY"
 	}
 	if d.Broadcast {
 		model = "BROADCASTING"
 	}
-	b = fastjson.AppendString(append(b, `{"consumeFromWhere":`...), from)
-	b = fastjson.AppendString(append(b, `,"consumeType":`...), kind)
-	b = fastjson.AppendString(append(b, `,"groupName":`...), d.Group)
-	b = fastjson.AppendString(append(b, `,"messageModel":`...), model)
-	b = append(b, `,"subscriptionDataSet":[`...)
-	for i := range d.Subscriptions {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = d.Subscriptions[i].AppendJSON(b)
-	}
-	return append(b, `],"unitMode":false}`...)
-}
-
-// AppendJSON appends the subscription in its wire form.
-func (s *Subscription) AppendJSON(b []byte) []byte {
-	kind := s.Type
-	if kind == "" {
-		kind = "TAG"
-	}
-	b = append(b, `{"classFilterMode":false,"codeSet":[`...)
-	for i, code := range s.Codes {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = strconv.AppendInt(b, int64(code), 10)
-	}
-	b = fastjson.AppendString(append(b, `],"expressionType":`...), kind)
-	b = fastjson.AppendString(append(b, `,"subString":`...), s.Expression)
-	b = strconv.AppendInt(append(b, `,"subVersion":`...), s.Version, 10)
-	b = append(b, `,"tagsSet":[`...)
-	for i, tag := range s.Tags {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = fastjson.AppendString(b, tag)
-	}
-	b = fastjson.AppendString(append(b, `],"topic":`...), s.Topic)
-	return append(b, '}')
+	o := fastjson.OpenObject(b)
+	o.Text("consumeFromWhere", cmp.Or(d.From, "CONSUME_FROM_LAST_OFFSET"))
+	o.Text("consumeType", kind)
+	o.Text("groupName", d.Group)
+	o.Text("messageModel", model)
+	o.B = fastjson.AppendArray(o.Key("subscriptionDataSet"), d.Subscriptions, AppendSubscription)
+	o.Bool("unitMode", false)
+	return o.Close()
 }

@@ -10,8 +10,11 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/network"
 )
 
@@ -35,19 +38,12 @@ func withDefaults(o *network.ClientOptions) (network.ClientOptions, error) {
 			errs = append(errs, fmt.Errorf("NameServers: %w", err))
 		}
 	}
-	for _, v := range []struct {
-		name string
-		n    int64
-	}{
-		{"RouteEvery", int64(d.RouteEvery)},
-		{"HeartbeatEvery", int64(d.HeartbeatEvery)},
-		{"CallTimeout", int64(d.CallTimeout)},
-		{"MaxBody", int64(d.MaxBody)},
-	} {
-		if v.n < 0 {
-			errs = append(errs, fmt.Errorf("%s is negative", v.name))
-		}
-	}
+	errs = append(errs,
+		remedy.NotNegative("RouteEvery", d.RouteEvery),
+		remedy.NotNegative("HeartbeatEvery", d.HeartbeatEvery),
+		remedy.NotNegative("CallTimeout", d.CallTimeout),
+		remedy.NotNegative("MaxBody", d.MaxBody),
+	)
 	d.NameServers = slices.Clone(d.NameServers)
 	d.RouteEvery = cmp.Or(d.RouteEvery, 30*time.Second)
 	d.HeartbeatEvery = cmp.Or(d.HeartbeatEvery, 30*time.Second)
@@ -100,4 +96,21 @@ func localIP() netip.Addr {
 		return six
 	}
 	return fallback
+}
+
+// CheckGroup validates the name of a producer or consumer group. placeholder is the Java client's name for an unnamed group.
+// The limit for new groups is left to the broker, because RocketMQ 4 allows longer names.
+func CheckGroup(group, placeholder string) error {
+	const maxGroup = 255
+	switch {
+	case group == "":
+		return errors.New("no group: Group is required")
+	case len(group) > maxGroup:
+		return fmt.Errorf("the group has %d characters, at most %d are allowed", len(group), maxGroup)
+	case !message.ValidTopic(group):
+		return fmt.Errorf("the group %q may contain only letters, digits, %%, |, - and _; message.EscapeName makes any name valid", group)
+	case strings.EqualFold(group, placeholder):
+		return fmt.Errorf("the group %s is reserved; choose another name", group)
+	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
 )
 
@@ -89,26 +90,18 @@ func (o *ServerOptions) withDefaults() (ServerOptions, error) {
 	if o != nil {
 		d = *o
 	}
-	var errs []error
-	for _, v := range []struct {
-		name  string
-		value int64
-	}{
-		{"MaxFrame", int64(d.MaxFrame)},
-		{"MaxConns", int64(d.MaxConns)},
-		{"MaxInFlight", int64(d.MaxInFlight)},
-		{"MaxInFlightPerConn", int64(d.MaxInFlightPerConn)},
-		{"MaxFrameBytes", d.MaxFrameBytes},
-		{"WriteBuffer", int64(d.WriteBuffer)},
-		{"MaxWaiting", d.MaxWaiting},
-		{"Idle", int64(d.Idle)},
-		{"FrameTimeout", int64(d.FrameTimeout)},
-		{"WriteTimeout", int64(d.WriteTimeout)},
-		{"HandshakeTimeout", int64(d.HandshakeTimeout)},
-	} {
-		if v.value < 0 {
-			errs = append(errs, fmt.Errorf("%s %d is negative", v.name, v.value))
-		}
+	errs := []error{
+		remedy.NotNegative("MaxFrame", d.MaxFrame),
+		remedy.NotNegative("MaxConns", d.MaxConns),
+		remedy.NotNegative("MaxInFlight", d.MaxInFlight),
+		remedy.NotNegative("MaxInFlightPerConn", d.MaxInFlightPerConn),
+		remedy.NotNegative("MaxFrameBytes", d.MaxFrameBytes),
+		remedy.NotNegative("WriteBuffer", d.WriteBuffer),
+		remedy.NotNegative("MaxWaiting", d.MaxWaiting),
+		remedy.NotNegative("Idle", d.Idle),
+		remedy.NotNegative("FrameTimeout", d.FrameTimeout),
+		remedy.NotNegative("WriteTimeout", d.WriteTimeout),
+		remedy.NotNegative("HandshakeTimeout", d.HandshakeTimeout),
 	}
 	d.MaxFrame = cmp.Or(d.MaxFrame, MaxFrame)
 	d.MaxConns = cmp.Or(d.MaxConns, 10_000)

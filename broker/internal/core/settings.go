@@ -18,43 +18,52 @@ import (
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
-// Settings are the options of a broker that the core applies. The fields of the same names in broker.Options describe them.
+// Settings are the options of a broker that the core applies. The table of settings in package broker has their names.
 type Settings struct {
-	Cluster, Name, Region, AdvertisedIP string
-	ID                                  int64
-	Permission                          int32
+	// The fields of the same names in broker.Options describe these.
+	Cluster, Name, AdvertisedIP                        string
+	ID, Memory                                         int64
+	DefaultTopicQueues                                 int32
+	NoAutoTopics, NoAutoGroups, TraceTopic, SyncMaster bool
 
-	DefaultTopicQueues            int32
+	Permission int32 // 4 (read), 2 (write) or 6 (both)
+	// MaxTopics and MaxGroups say at how many topics and consumer groups clients can create no more. Administrators still can,
+	// and each group gets its retry and dead-letter topics. Above these limits, and those of sends and pulls, each other
+	// account or address has a small reserve.
 	MaxTopics, MaxGroups          int
-	NoAutoTopics, NoAutoGroups    bool
-	NoClusterTopic, NoBrokerTopic bool
+	NoClusterTopic, NoBrokerTopic bool // disable the topics named after the cluster and the broker
 	NoCompaction                  bool
-	TraceTopic, NoTrace           bool
-	TraceTopicName                string
+	NoTrace                       bool // reported to producers, as is Region
+	TraceTopicName, Region        string
 
 	DefaultMode             config.RequestMode
 	NoBalancing, PopFromEnd bool
 	Priority                jobs.Priority // each group has its own Factor
 
-	SyncMaster, RejectTransactions bool
-	NoTimers, NoRecall             bool
-	RecallNeedsWrite               bool
-	StoreReplies                   bool
-	MaxTimerDelay, Stalled         time.Duration
-	MaxGRPCDelay                   time.Duration // 0: see GRPCDelay
-	MaxMessageSize                 int32         // of the store; 0: the dialect's
-	ClientTimeout                  time.Duration
-	MaxSends                       int64
+	RejectTransactions         bool // refuses prepared messages
+	NoTimers                   bool // refuses messages with a delivery time; those that wait are still delivered
+	NoRecall, RecallNeedsWrite bool
+	StoreReplies               bool
+	MaxTimerDelay              time.Duration // how far ahead a delivery time may be
+	MaxGRPCDelay               time.Duration // 0: see GRPCDelay
+	Stalled                    time.Duration // how long the running sends may make no progress before new sends get SYSTEM_BUSY
+	MaxMessageSize             int32         // of the store; 0: the dialect's
+	ClientTimeout              time.Duration // how long a client may send no heartbeat
+	MaxSends                   int64         // in progress; those that arrive in one read count as one
 
 	Light Light
 
-	NoLongPolling, NoNotify    bool
-	NoPropertyFilter           bool
-	ShortPolling, LockTimeout  time.Duration
-	CountInMemory, CountOnDisk int // for memory, 0 means the default of PullLimits
+	NoLongPolling    bool // limits the wait of an empty pull to ShortPolling
+	NoNotify         bool // turns off the notices that a consumer group has changed
+	NoPropertyFilter bool // refuses SQL92 filters
+	ShortPolling     time.Duration
+	LockTimeout      time.Duration // how long a queue stays locked without a renewal
+	// Limits of one pull. The newest part of the log, up to MemoryRatio percent of Memory, counts as in memory. There, 0 means
+	// the default of PullLimits.
+	CountInMemory, CountOnDisk int
 	BytesInMemory, BytesOnDisk int
 	MemoryRatio                int
-	Memory, MaxHeld            int64
+	MaxHeld                    int64 // waiting pulls; a pull with more than 64 tags counts as several
 }
 
 // PullLimits returns the most messages and bytes of one answer. Clients rely on RocketMQ's defaults, unless they ask for large pulls.

@@ -13,10 +13,11 @@ import (
 	"github.com/rocketstore/rocketstore/timerlog"
 )
 
-// Follower is a connection to the HA port; see broker.Follower.
+// Follower is a slave or a live copy that is connected to the HA port.
 type Follower struct {
-	Addr               string
-	Since              time.Time
+	Addr  string
+	Since time.Time
+	// From is the physical offset at which its transfer began. Acknowledged is the last offset that it confirmed, or 0.
 	From, Acknowledged int64
 }
 

@@ -49,7 +49,7 @@ func startCluster(t *testing.T) *cluster {
 	c.serve(nameServer, names)
 	c.opts = broker.Options{
 		Name: queue.BrokerName, AdvertisedIP: "10.0.0.1", Port: 10911, NameServers: []string{nameServer}, Memory: 1 << 30,
-		Client: &remoting.ClientOptions{Dial: c.net.Dial}, Store: smallStore(), Logger: silent,
+		Dial: c.net.Dial, Store: smallStore(), Logger: silent,
 	}
 	c.opts.Store.FS, c.opts.Store.Dialect = memfs.New(), "4.9"
 	c.startBroker()
@@ -86,7 +86,7 @@ func (c *cluster) startBroker() {
 
 // createTopic makes a topic with one queue.
 func (c *cluster) createTopic(topic string) {
-	admin, err := remoting.NewClient(c.opts.Client)
+	admin, err := remoting.NewClient(&remoting.ClientOptions{Dial: c.opts.Dial})
 	c.must(err)
 	defer admin.Close()
 	resp, err := admin.Call(c.t.Context(), brokerAddr, remoting.NewRequest(remoting.CreateTopic, remoting.String("topic", topic),

@@ -22,7 +22,7 @@ func (s *service) startBroker(ctx context.Context, tb testing.TB, store rocketst
 	s.client = consumer.ClientOptions{NameServers: []string{namesAddr}, Dial: network.Dial}
 	b, err := broker.New(ctx, &broker.Options{
 		Name: "broker-a", Dir: s.Dir, Store: store, AdvertisedIP: "10.0.0.1", Port: 10911, Memory: 1 << 30,
-		NameServers: s.client.NameServers, Client: &remoting.ClientOptions{Dial: network.Dial},
+		NameServers: s.client.NameServers, Dial: network.Dial,
 	})
 	if err != nil {
 		return nil, err

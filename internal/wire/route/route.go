@@ -242,23 +242,6 @@ func (l *TopicList) AppendJSON(b []byte) []byte {
 	return o.Close()
 }
 
-// ParseTopicList reads a list. An error matches fastjson.ErrSyntax.
-func ParseTopicList(b []byte) (*TopicList, error) {
-	r, l := fastjson.NewReader(string(b)), &TopicList{}
-	r.Object(func(key string) {
-		switch key {
-		case "topicList":
-			l.Topics = readTexts(r)
-		case "brokerAddr":
-			l.BrokerAddr = r.Clone()
-		}
-	})
-	if err := r.End(); err != nil {
-		return nil, err
-	}
-	return l, nil
-}
-
 // AppendTable appends a KVTable.
 func AppendTable(b []byte, table map[string]string) []byte {
 	o := fastjson.OpenObject(b)

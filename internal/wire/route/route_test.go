@@ -125,16 +125,15 @@ func TestCapturedClusterIsUnderstoodAndWrittenAlike(t *testing.T) {
 	}
 }
 
-func TestCapturedTopicListIsUnderstoodAndWrittenAlike(t *testing.T) {
+func TestCapturedTopicListIsWrittenAlike(t *testing.T) {
 	for file, b := range captured(t, "GET_ALL_TOPIC_LIST_FROM_NAMESERVER", true) {
-		l, err := route.ParseTopicList(b.raw(t))
-		require.NoError(t, err, file)
-		require.Len(t, l.Topics, 14)
-		require.Equal(t, string(b.raw(t)), string(l.AppendJSON(nil)))
+		var l struct{ TopicList []string }
+		require.NoError(t, json.Unmarshal(b.raw(t), &l), file)
+		require.Len(t, l.TopicList, 14)
+		require.Equal(t, string(b.raw(t)), string((&route.TopicList{Topics: l.TopicList}).AppendJSON(nil)))
 	}
-	l, err := route.ParseTopicList((&route.TopicList{Topics: []string{"c", "b"}, BrokerAddr: "h:1"}).AppendJSON(nil))
-	require.NoError(t, err)
-	require.Equal(t, &route.TopicList{Topics: []string{"c", "b"}, BrokerAddr: "h:1"}, l)
+	system := route.TopicList{Topics: []string{"c", "b"}, BrokerAddr: "h:1"}
+	require.JSONEq(t, `{"brokerAddr":"h:1","topicList":["c","b"]}`, string(system.AppendJSON(nil)))
 }
 
 func TestCapturedRegistrationsAreUnderstoodInEveryForm(t *testing.T) {
@@ -236,7 +235,6 @@ func TestBadJSONIsRefused(t *testing.T) {
 	for name, parse := range map[string]func(b []byte) error{
 		"topic":   func(b []byte) error { _, err := route.ParseTopic(b); return err },
 		"cluster": func(b []byte) error { _, err := route.ParseCluster(b); return err },
-		"list":    func(b []byte) error { _, err := route.ParseTopicList(b); return err },
 		"table":   func(b []byte) error { _, err := route.ParseTable(b); return err },
 		"version": func(b []byte) error { _, err := route.ParseDataVersion(b); return err },
 	} {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"runtime"
@@ -190,12 +189,6 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 		return nil, errors.New("--self and --election-timeout go with --peers")
 	}
 	o.HAProtection = cmp.Or(f.protection, o.HAProtection)
-	guardsPort := len(o.HAAllowed) > 0 || o.HAProtection != network.Protection{}
-	if guardsPort && len(o.Peers) == 0 { // without a group, these settings can only mean the HA port
-		if _, err := o.SetProperties(fmt.Sprint("haListenPort=", o.HAPort)); err != nil { // unlike o.HA, it yields to haEnable=false
-			return nil, err
-		}
-	}
 	o.Dir = cmp.Or(f.dir, o.Dir)
 	if len(f.logDirs) > 0 {
 		o.Store.LogDirs = f.logDirs
