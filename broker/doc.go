@@ -16,6 +16,7 @@
 // If an offset query fails, the broker closes the connection instead of sending an error. Old clients treat any
 // error as "no offset stored" and skip to the end of the queue.
 //
+// [Options] has fields for the common settings, and [Options.SetProperties] takes all of them under RocketMQ's names.
 // [StartMember] runs a broker as one of a group that survives the loss of a machine.
 //
 // To read the source, begin with the package comment of broker/internal/core.

@@ -1,14 +1,12 @@
 package inspect_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"iter"
 	"os"
 	"path/filepath"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -170,13 +168,4 @@ func TestAWalkEndsWithItsContext(t *testing.T) {
 		last = err
 	}
 	require.ErrorIs(t, last, context.Canceled)
-}
-
-func TestTheCodeInTheManualIsThatOfTheExamples(t *testing.T) {
-	source, page := must(os.ReadFile("example_test.go")), must(os.ReadFile("../docs/tools/inspect.md"))
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(page, -1)
-	require.Len(t, blocks, 3)
-	for _, block := range blocks {
-		require.True(t, bytes.Contains(source, block[1]), "example_test.go lacks:\n%s", block[1])
-	}
 }

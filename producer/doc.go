@@ -15,6 +15,7 @@
 // [Producer.Send] waits for the broker and tries other brokers after a failure, within one time budget. [Producer.Async]
 // returns at once and reports to a callback. [Producer.Oneway] gets no response, so use it only for messages that may be
 // lost. The variants ending in To and Select use one chosen queue and never fail over.
+// [Producer.AsyncInOrder] keeps later sends from overtaking.
 //
 // [Producer.SendBatch] stores many messages in one request. [Producer.SendInTransaction] hides a message until a local
 // transaction commits. [Producer.Request] waits for a consumer's reply.

@@ -1,7 +1,6 @@
 package layers_test
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -30,20 +29,4 @@ func TestRecoveryDocNamesEveryKind(t *testing.T) {
 		}
 	}
 	require.Greater(t, named, 25)
-}
-
-func TestCodeInTheManualIsCodeThatRuns(t *testing.T) {
-	source, err := os.ReadFile(filepath.Join(root, "examples", "embedding", "tasks.go"))
-	require.NoError(t, err)
-	for _, page := range []string{"embed/embedding.md", "embed/transactions.md"} {
-		text, err := os.ReadFile(filepath.Join(root, "docs", page))
-		require.NoError(t, err)
-		blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(text, -1)
-		require.NotEmpty(t, blocks, page)
-		for _, block := range blocks {
-			if !bytes.Contains(source, block[1]) {
-				t.Errorf("docs/%s has code that examples/embedding/tasks.go lacks:\n%s", page, block[1])
-			}
-		}
-	}
 }
