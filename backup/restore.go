@@ -6,12 +6,18 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
+	"github.com/rocketstore/rocketstore/internal/format/pack"
 )
+
+// ErrAmbiguous means that several histories were written at the same time, so [Point].History must name one.
+var ErrAmbiguous = history.ErrAmbiguous
 
 // Point selects a moment of a backup. The zero value is the newest.
 type Point struct {
-	// History is a [History].ID. Default: the newest history, if the others ended before it began; see [ErrAmbiguous].
+	// History is an id that "storectl backup list" shows. Default: the newest history, if the others ended before it began; see [ErrAmbiguous].
 	// With Until, the default is the history that was live then.
 	History string
 	// Since starts the log with the segment of that time. Default: where the store's log then started. An earlier time brings
@@ -50,6 +56,7 @@ type Restored struct {
 //
 // If dir exists, the error matches fs.ErrExist. It appears only when the store is complete and durable. Until then the work is in
 // dir + ".partial", and a later call continues it. If an object is missing or damaged, the error names the ranges that work.
+// Only "storectl restore" goes back before the first state if the log is damaged, or if retention has deleted what that needs.
 func (b *Backup) Restore(ctx context.Context, dir string, at Point, o *RestoreOptions) (*Restored, error) {
 	l, err := b.list(ctx)
 	if err != nil {
@@ -67,4 +74,8 @@ func (b *Backup) FS(ctx context.Context, at Point) (fs.FS, error) {
 		return nil, err
 	}
 	return restore.FS(ctx, l, restore.Point(at))
+}
+
+func (b *Backup) list(ctx context.Context) (*history.Listing, error) {
+	return history.ListReadable(ctx, bucket.Logged(b.given, b.opts.Logger), (*pack.Keys)(b.opts.Keys))
 }

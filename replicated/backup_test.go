@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	verbs "github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func TestTheNextLeaderContinuesTheBackup(t *testing.T) {
@@ -36,7 +37,7 @@ func TestTheNextLeaderContinuesTheBackup(t *testing.T) {
 	g.kill(g.leader())
 	g.put("T", 20)
 	flush()
-	b, dir := backup.New(bucket.Clone(), nil), filepath.Join(golden.TempDir(t), "restored")
+	b, dir := verbs.New(bucket.Clone(), nil), filepath.Join(golden.TempDir(t), "restored")
 	histories, err := b.Histories(t.Context())
 	require.NoError(t, err)
 	require.Len(t, histories, 1)

@@ -64,7 +64,7 @@ func (d *download) run(ctx context.Context) error {
 	if err != nil {
 		return d.explain(ctx, "get", d.name, err)
 	}
-	n, err := bucket.Object{Name: d.name, Size: size}.Length(d.at, d.n)
+	n, err := bucket.Length(bucket.Object{Name: d.name, Size: size}, d.at, d.n)
 	if n > 0 {
 		return d.explain(ctx, "get", d.name, errRange)
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/rocketstore/rocketstore/backup/s3"
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -336,7 +337,7 @@ func TestASingleUploadAndAReaderOutlastASlowDownButFollowDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		w := newWire(t)
-		b := backup.New(w.open(t, s3.Options{}), &backup.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		b := backups.New(w.open(t, s3.Options{}), &backup.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		w.fault = during(3*time.Minute, refuse(503, "SlowDown"))
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()

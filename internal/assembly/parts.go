@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
@@ -49,6 +50,9 @@ func (s *Store) Retention() *retention.Retainer { return s.retention }
 
 // Batches returns the service of atomic batches.
 func (s *Store) Batches() *batches.Service { return s.batches }
+
+// Timers returns the service of timed messages.
+func (s *Store) Timers() *timer.Service { return s.timers }
 
 // Removals returns the service of trims, deleted topics and values.
 func (s *Store) Removals() *removals.Service { return s.removals }

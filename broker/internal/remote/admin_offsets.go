@@ -7,10 +7,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/client/groupadmin"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
-	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 )
 
 // resetOffsets moves a group, and sends the new offsets to its members and to the caller.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/backup/ask"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
@@ -19,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -78,7 +78,7 @@ func backedUp(tb testing.TB, segments, size int64) *buckettest.Bucket {
 	for i := range segments {
 		writeSegment(tb, dir, i*size, o.segment(i*size, size))
 	}
-	require.NoError(tb, backup.New(b, nil).Upload(tb.Context(), dir))
+	require.NoError(tb, backups.New(b, nil).Upload(tb.Context(), dir))
 	return b
 }
 
@@ -139,10 +139,10 @@ func TestATailThatWasMergedAfterTheListingIsStillRead(t *testing.T) {
 	first, err := commitlog.Decode(log)
 	require.NoError(t, err)
 	writeSegment(t, dir, 0, append(first.AppendTo(nil), make([]byte, 8192-first.Size)...))
-	require.NoError(t, backup.New(b, nil).Upload(t.Context(), dir))
+	require.NoError(t, backups.New(b, nil).Upload(t.Context(), dir))
 	d, tail := open(t, b), b.Names("tail/")[0]
 	writeSegment(t, dir, 0, log)
-	require.NoError(t, backup.New(b, nil).Upload(t.Context(), dir))
+	require.NoError(t, backups.New(b, nil).Upload(t.Context(), dir))
 	require.NoError(t, b.Delete(t.Context(), tail))
 	n, _, err := matches(t, d, find.Filter{Key: "order-0"})
 	require.NoError(t, err)

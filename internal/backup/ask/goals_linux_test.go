@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func cpuSeconds(b *testing.B) float64 {
@@ -94,7 +95,7 @@ func BenchmarkFetch(b *testing.B) {
 		})
 		for b.Loop() {
 			bucket.Reset()
-			_, err := backup.New(bucket, nil).Restore(b.Context(), filepath.Join(b.TempDir(), "new"), backup.Point{}, nil)
+			_, err := backups.New(bucket, nil).Restore(b.Context(), filepath.Join(b.TempDir(), "new"), backup.Point{}, nil)
 			require.NoError(b, err)
 		}
 		b.ReportMetric(float64(bucket.Counts().GetBytes), "fetched-B")

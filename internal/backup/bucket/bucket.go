@@ -27,8 +27,9 @@ type Bucket interface {
 	Delete(ctx context.Context, name string) error
 }
 
-// Object is one entry of a listing. It has no time, because a copy of the bucket would change that.
-type Object struct {
+// Object is one entry of a listing. It has no time, because a copy of the bucket would change that. Its type has no name,
+// so that backup.Bucket is a [Bucket] without an adapter.
+type Object = struct {
 	Name string
 	Size int64 // bytes
 }
@@ -48,7 +49,7 @@ func CheckName(name string) error {
 }
 
 // Length returns the number of bytes that Get returns from an object, or the error of Get.
-func (o Object) Length(at, n int64) (int64, error) {
+func Length(o Object, at, n int64) (int64, error) {
 	switch {
 	case at < 0:
 		return 0, fmt.Errorf("%s: position %d: %w", o.Name, at, fs.ErrInvalid)

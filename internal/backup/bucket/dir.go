@@ -142,7 +142,7 @@ func (d *dir) Get(ctx context.Context, name string, at, n int64) (data []byte, e
 		if err != nil {
 			return err
 		}
-		if n, err = o.Length(at, n); err != nil {
+		if n, err = Length(o, at, n); err != nil {
 			return err
 		}
 		f, err := root.Open(name)

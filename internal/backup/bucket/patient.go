@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"log/slog"
 	"time"
 )
 
@@ -110,4 +111,12 @@ func (p patient) Delete(ctx context.Context, name string) error {
 		return nil, p.b.Delete(ctx, name)
 	})
 	return err
+}
+
+// Logged is [Persistent] that reports each wait to a logger, which may be nil.
+func Logged(b Bucket, logger *slog.Logger) Bucket {
+	if logger == nil {
+		return Persistent(b, nil)
+	}
+	return Persistent(b, func(text string) { logger.Warn("the backup waits for its bucket", "reason", text) })
 }

@@ -13,21 +13,29 @@ import (
 // States that are older than a day thin out to one an hour. Both are in ms.
 const hour, day = 3600 * 1000, 24 * 3600 * 1000
 
-// Pruned is described by backup.Pruned.
+// Pruned is the result of [Listing.Prune].
 type Pruned struct {
-	Deleted  []string
-	Bytes    int64
-	Others   []string
+	Deleted []string // names of objects
+	Bytes   int64
+	// Others has the ids of the further histories that stay.
+	Others []string
+	// Warnings reports a deletion that the bucket has refused. Prune has stopped there.
 	Warnings []string
 }
 
-// PruneOptions are described by backup.PruneOptions.
+// PruneOptions configure [Listing.Prune]. The zero value works.
 type PruneOptions struct {
-	DryRun  bool
+	// DryRun only reports what would be deleted.
+	DryRun bool
+	// History names the history in use. The others go once their ends have the age, except that of the latest upload.
+	// By default each keeps its last moment, because its store may only be idle, and Prune fails with [ErrAmbiguous]
+	// if a restore would.
 	History string
 }
 
-// Prune deletes what no restore to a moment within maxAge needs. With 0, no message expires.
+// Prune deletes what no restore to a moment within maxAge needs. With 0, no message expires. A restore needs the whole log that
+// the store had then. Prune also deletes tail packs that a full pack covers, and thins out states to one an hour after a day. It is
+// safe beside an upload, and may be interrupted. It deletes nothing if it lacks a key, or cannot read an object that it must look at.
 func (l *Listing) Prune(ctx context.Context, now time.Time, maxAge time.Duration, opts PruneOptions) (*Pruned, error) {
 	p := &pruner{Listing: l, now: now.UnixMilli(), keep: map[Object]bool{}, named: map[string]bool{}, filesBefore: math.MaxInt64}
 	if maxAge > 0 {

@@ -17,18 +17,22 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// VerifyOptions are described by backup.VerifyOptions.
+// VerifyOptions configure [Listing.Verify]. The zero value works.
 type VerifyOptions struct {
-	Store    fs.FS
+	// Store is a store directory whose log is compared with the backup. That finds repairs, which an upload does not notice.
+	Store fs.FS
+	// Progress receives the bytes fetched, and their total.
 	Progress func(done, total int64)
 }
 
-// Verified is described by backup.Verified.
+// Verified is the result of [Listing.Verify].
 type Verified struct {
-	Objects            int
-	Bytes              int64
+	Objects int
+	Bytes   int64
+	// Problems names each changed or missing object. Warnings do not affect a restore.
 	Problems, Warnings []string
-	Unchecked          []string
+	// Unchecked names each object that could not be read, as without the right, the key or a thaw. It may well be sound.
+	Unchecked []string
 }
 
 // verifier is one run of Verify.
@@ -49,7 +53,7 @@ type verifier struct {
 const maxOutage = 2
 
 // Verify fetches each object once, and looks for the missing ones that the others reveal. An error means that it could not check
-// everything. The result then has what it found nevertheless.
+// everything, or that the bucket has no backup. The result then has what it found nevertheless.
 func (l *Listing) Verify(ctx context.Context, o VerifyOptions) (*Verified, error) {
 	v := &verifier{Listing: l, progress: o.Progress, starts: map[Object]int64{}, neededBy: map[Object]Object{}, previous: map[Object]pack.Name{}}
 	err := v.readAll(ctx)

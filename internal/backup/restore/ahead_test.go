@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 // roundTrips delays each request, and returns how many there were, and how many delays have passed one after another.
@@ -50,7 +51,7 @@ func TestRestoreVerifyAndPruneSendSeveralRequestsAtOnce(t *testing.T) {
 		}
 		prune := func(age time.Duration) func(*site) {
 			return func(s *site) {
-				_, err := backup.New(s.bucket, &backup.Options{MaxAge: age}).Prune(s.ctx, nil)
+				_, err := backups.New(s.bucket, nil).Prune(s.ctx, age, history.PruneOptions{})
 				require.NoError(t, err)
 			}
 		}
@@ -132,7 +133,7 @@ func TestAPruneThatEndsInsideABatchLeavesNoAlarm(t *testing.T) {
 			}
 			return ctx.Err()
 		})
-		stopped, err := backup.New(s.bucket, &backup.Options{MaxAge: time.Minute}).Prune(ctx, nil)
+		stopped, err := backups.New(s.bucket, nil).Prune(ctx, time.Minute, history.PruneOptions{})
 		require.ErrorIs(t, err, context.Canceled)
 		require.Equal(t, all[:3], stopped.Deleted, "the batch is finished, and no other begins")
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"time"
@@ -14,8 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
-	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -45,7 +44,7 @@ func (r *restorer) complete(ctx context.Context) error {
 		r.result.NeedsRepair = true
 		r.result.LogStart, r.result.LogEnd = r.start, r.end
 		r.result.Time = time.UnixMilli(min(last, r.until))
-		if err := r.completeTimers(ctx, false); err != nil {
+		if err := r.mendTimers(ctx); err != nil {
 			r.warnf("RocketMQ's timer wheel is missing, so rebuild it after the repair: %v", err)
 		}
 		return r.recordRestore(ctx)
@@ -107,24 +106,18 @@ func (r *restorer) withStore(ctx context.Context, use func(*rocketstore.Store) e
 
 // cut goes back from a later state. Only a repair cuts before damage, or if the earlier state has expired.
 func (r *restorer) cut(ctx context.Context) error {
-	if err := r.withStore(ctx, func(s *rocketstore.Store) error { return s.Truncate(ctx, r.end) }); err == nil || ctx.Err() != nil {
+	err := r.withStore(ctx, func(s *rocketstore.Store) error { return s.Truncate(ctx, r.end) })
+	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	fix, err := repair.Open(r.to)
-	if err != nil {
-		return err
+	if r.Mender == nil {
+		return fmt.Errorf(`%w; this moment lies before the first state, so choose a later one, or use "storectl restore"`, err)
 	}
-	fix.Reuse = true
-	journal, err := fix.Cut(ctx, r.end)
-	if err == nil {
-		for _, text := range journal.Gone {
-			r.warnf("the backup has no earlier state, so the store lacks %s", text)
-		}
+	gone, err := r.Mender.Cut(ctx, r.to, r.end)
+	for _, text := range gone {
+		r.warnf("the backup has no earlier state, so the store lacks %s", text)
 	}
-	if err = errors.Join(err, fix.Close()); err != nil {
-		return err
-	}
-	return safefile.RemoveAll(r.to, journal.Dir()) // what was cut is still in the bucket
+	return err
 }
 
 // describe records which moment the store has reached.

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func TestTheOffsetsOfARolledBackStoreStayOutOfTheEarlierHistory(t *testing.T) {
@@ -42,7 +44,7 @@ func TestAfterARollbackNoHistoryIsPassedOver(t *testing.T) {
 		require.Equal(t, earlier, s.restore(backup.Point{Until: late}).result.History)
 		require.Contains(t, strings.Join(s.restore(backup.Point{}).result.Warnings, "\n"), earlier)
 		time.Sleep(time.Hour)
-		_, err := backup.New(s.bucket, &backup.Options{MaxAge: time.Second}).Prune(s.ctx, &backup.PruneOptions{History: earlier})
+		_, err := backups.New(s.bucket, nil).Prune(s.ctx, time.Second, history.PruneOptions{History: earlier})
 		require.NoError(t, err)
 		require.Equal(t, "aX", s.restore(backup.Point{}).letters(), "an outdated id must not delete the latest upload")
 	})
@@ -60,7 +62,7 @@ func TestVerifyTellsAStoreThatARestoreWouldGiveItsCopy(t *testing.T) {
 			differ(s, c)
 			c.takeOver()
 			problems := func() string {
-				v, err := s.backup.Verify(s.ctx, &backup.VerifyOptions{Store: os.DirFS(s.dir)})
+				v, err := s.backup.Verify(s.ctx, history.VerifyOptions{Store: os.DirFS(s.dir)})
 				require.NoError(t, err)
 				return strings.Join(v.Problems, "\n")
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,9 +18,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/timerlog"
@@ -41,7 +44,8 @@ func TestEveryFixtureComesBack(t *testing.T) {
 			if len(logs) < 2 {
 				logs = nil
 			}
-			b := backup.New(buckettest.New(), &backup.Options{LogDirs: logs})
+			b := backups.New(buckettest.New(), nil)
+			b.LogDirs = logs
 			if err = b.Upload(t.Context(), from); errors.Is(err, errors.ErrUnsupported) {
 				require.Regexp(t, "DLedger|batch queue", err)
 				return
@@ -52,6 +56,7 @@ func TestEveryFixtureComesBack(t *testing.T) {
 			if !strings.Contains(name, "rocksdbstore") {
 				require.Equal(t, wheelOf(t, from), wheelOf(t, to))
 			}
+			requireWheelOfARebuild(t, from, to)
 			torn := requireSameLog(t, from, to, res.LogEnd)
 			want, err := served(t, from, logs)
 			if res.NeedsRepair {
@@ -98,6 +103,33 @@ func wheelOf(t *testing.T, dir string) timerlog.Shape {
 	return shape
 }
 
+// requireWheelOfARebuild compares the files that the store has written for RocketMQ's checkpoint with those of forensics.
+func requireWheelOfARebuild(t *testing.T, from, dir string) {
+	t.Helper()
+	restored := mappedfile.IOFS(os.DirFS(dir))
+	got, err := timerlog.ReadCheckpoint(restored)
+	if err != nil || !got.Carried {
+		return
+	}
+	other := golden.TempDir(t)
+	rebuilt, err := mappedfile.OpenDir(other, nil)
+	require.NoError(t, err)
+	defer rebuilt.(io.Closer).Close()
+	d, err := read.Open(os.DirFS(from))
+	require.NoError(t, err)
+	_, err = timers.Rebuild(t.Context(), d, rebuilt, finding.Ignore)
+	require.NoError(t, err)
+	want, err := timerlog.ReadCheckpoint(rebuilt)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	files := golden.Snapshot(t, dir)
+	for name, file := range golden.Snapshot(t, other) {
+		if name == timerlog.WheelFile || strings.HasPrefix(name, timerlog.Dir+"/") {
+			require.Equal(t, file.Hash, files[name].Hash, name)
+		}
+	}
+}
+
 // served describes all that consumers get from a store, now or later.
 func served(t *testing.T, dir string, logs []string) (facts []string, _ error) {
 	t.Helper()
@@ -134,10 +166,11 @@ func TestATimerCheckpointThatLagsBehindItsLogStillGetsAWheel(t *testing.T) {
 	require.NoError(t, err)
 	c.LogEnd = 0
 	require.NoError(t, os.WriteFile(filepath.Join(from, timerlog.CheckpointFile), c.Append(nil), 0o600))
-	b := backup.New(buckettest.New(), nil)
+	b := backups.New(buckettest.New(), nil)
 	require.NoError(t, b.Upload(t.Context(), from))
-	_, err = b.Restore(t.Context(), to, backup.Point{}, nil)
+	_, err = b.Backup.Restore(t.Context(), to, backup.Point{}, nil) // the library needs no tool for that
 	require.NoError(t, err)
+	requireWheelOfARebuild(t, from, to)
 	require.FileExists(t, filepath.Join(to, timerlog.WheelFile))
 	require.Equal(t, wheelOf(t, from), wheelOf(t, to))
 }

@@ -15,11 +15,13 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -32,7 +34,7 @@ type site struct {
 	ctx    context.Context //nolint:containedctx // that of the test
 	dir    string
 	bucket *buckettest.Bucket
-	backup *backup.Backup
+	backup *backups.Backup
 	result *backup.Restored
 }
 
@@ -58,7 +60,7 @@ func open(t *testing.T, dir string, b *buckettest.Bucket, o *rocketstore.Options
 	s, err := rocketstore.Open(dir, o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Abandon()) })
-	return &site{Store: s, t: t, ctx: t.Context(), dir: dir, bucket: b, backup: backup.New(b, nil)}
+	return &site{Store: s, t: t, ctx: t.Context(), dir: dir, bucket: b, backup: backups.New(b, nil)}
 }
 
 func order(letter string) *message.Message {
@@ -110,7 +112,7 @@ func (s *site) upload() time.Time {
 
 // takeOver is upload for a store that another has replaced.
 func (s *site) takeOver() time.Time {
-	s.backup = backup.New(s.bucket, &backup.Options{NewHistory: true})
+	s.backup = backups.New(s.bucket, &backup.Options{NewHistory: true})
 	return s.upload()
 }
 
@@ -159,7 +161,7 @@ func errorsIn(t *testing.T, dir string) (found []string) {
 func (s *site) cloned() *site {
 	c := *s
 	c.bucket = s.bucket.Clone()
-	c.backup = backup.New(c.bucket, nil)
+	c.backup = backups.New(c.bucket, nil)
 	return &c
 }
 
@@ -191,20 +193,20 @@ func (s *site) refuse(kind buckettest.Op, n int) {
 	})
 }
 
-func (s *site) histories() []backup.History {
+func (s *site) histories() []backups.History {
 	all, err := s.backup.Histories(s.ctx)
 	require.NoError(s.t, err)
 	return all
 }
 
 func (s *site) problems() string {
-	v, err := s.backup.Verify(s.ctx, nil)
+	v, err := s.backup.Verify(s.ctx, history.VerifyOptions{})
 	require.NoError(s.t, err)
 	return strings.Join(v.Problems, "\n")
 }
 
-func (s *site) prune(maxAge time.Duration, dry bool) *backup.Pruned {
-	p, err := backup.New(s.bucket, &backup.Options{MaxAge: maxAge}).Prune(s.ctx, &backup.PruneOptions{DryRun: dry, History: s.histories()[0].ID})
+func (s *site) prune(maxAge time.Duration, dry bool) *history.Pruned {
+	p, err := backups.New(s.bucket, nil).Prune(s.ctx, maxAge, history.PruneOptions{DryRun: dry, History: s.histories()[0].ID})
 	require.NoError(s.t, err)
 	return p
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -44,7 +45,7 @@ func TestARestoredStoreThatUploadsAgainStartsANewHistory(t *testing.T) {
 		s.put("3") // the original goes on
 		s.takeOver()
 		require.ErrorIs(t, s.refusal(backup.Point{}), backup.ErrAmbiguous)
-		_, err := s.backup.Prune(s.ctx, nil)
+		_, err := s.backup.Prune(s.ctx, 0, history.PruneOptions{})
 		require.ErrorIs(t, err, backup.ErrAmbiguous)
 		require.Equal(t, s.letters(), s.restore(backup.Point{History: old}).letters())
 		require.ErrorContains(t, s.refusal(backup.Point{History: "7"}), s.histories()[1].ID)
@@ -56,7 +57,7 @@ func TestAWipedStoreHasAHistoryOfItsOwn(t *testing.T) {
 		s.put(long)
 		s.upload()
 		wiped := newSite(t, s.bucket)
-		wiped.backup = backup.New(s.bucket, &backup.Options{NewHistory: true})
+		wiped.backup = backups.New(s.bucket, &backup.Options{NewHistory: true})
 		wiped.put("XY")
 		wiped.upload()
 		require.Equal(t, "XY", s.restore(backup.Point{}).letters())
@@ -87,7 +88,7 @@ func TestVerifyWithAStoreFindsARepairInTheMiddle(t *testing.T) {
 		s.put(long)
 		s.upload()
 		require.NoError(t, s.Close(s.ctx))
-		o := &backup.VerifyOptions{Store: os.DirFS(s.dir)}
+		o := history.VerifyOptions{Store: os.DirFS(s.dir)}
 		v, err := s.backup.Verify(s.ctx, o)
 		require.NoError(t, err)
 		require.Empty(t, v.Problems)
@@ -150,7 +151,7 @@ func TestACopyWithOtherObjectTimesRestoresTheSame(t *testing.T) {
 			b, err := s.bucket.Get(s.ctx, name, 0, -1)
 			require.NoError(t, errors.Join(err, copied.Put(s.ctx, name, b)))
 		}
-		s.backup = backup.New(copied, nil)
+		s.backup = backups.New(copied, nil)
 		require.Equal(t, want, s.histories())
 		require.Equal(t, long[:15], s.restore(backup.Point{Until: moment}).letters())
 	})
@@ -162,7 +163,7 @@ func TestOverAThousandUnsortedPacksMakeOneHistory(t *testing.T) {
 		name := pack.Name{Kind: pack.Full, From: i, To: i + 1, Before: pack.Sum(i), After: pack.Sum(i + 1)}
 		require.NoError(t, b.Put(t.Context(), name.String(), nil))
 	}
-	all, err := backup.New(b, nil).Histories(t.Context())
+	all, err := backups.New(b, nil).Histories(t.Context())
 	require.NoError(t, err)
 	require.Len(t, all, 1)
 	require.Equal(t, 1500, all[0].Packs)
@@ -195,7 +196,7 @@ func TestAStoreThatWentBackIsTheNewestHistoryWithoutANewRecord(t *testing.T) {
 		for offset := range int64(2) {
 			r.consume(offset)
 			r.upload()
-			pruned, err := backup.New(s.bucket, &backup.Options{MaxAge: time.Nanosecond}).Prune(s.ctx, nil)
+			pruned, err := backups.New(s.bucket, nil).Prune(s.ctx, time.Nanosecond, history.PruneOptions{})
 			require.NoError(t, err)
 			require.Equal(t, long, s.restore(backup.Point{History: pruned.Others[0]}).letters())
 			again := s.restore(backup.Point{})
@@ -230,11 +231,11 @@ func TestVerifyFindsAMissingStateAndAStoreThatIsAhead(t *testing.T) {
 			s.put("a")
 		}
 		name := s.bucket.Names("state/")[1]
-		v, err := s.without(name).backup.Verify(s.ctx, &backup.VerifyOptions{Store: os.DirFS(s.dir)})
+		v, err := s.without(name).backup.Verify(s.ctx, history.VerifyOptions{Store: os.DirFS(s.dir)})
 		require.NoError(t, err)
 		require.Contains(t, v.Problems[0], name)
 		require.Contains(t, v.Warnings[0], "that the backup lacks")
-		v, err = s.without(s.bucket.Names("state/")[2]).backup.Verify(s.ctx, nil)
+		v, err = s.without(s.bucket.Names("state/")[2]).backup.Verify(s.ctx, history.VerifyOptions{})
 		require.NoError(t, err)
 		require.Contains(t, v.Warnings[0], "no state follows the last pack")
 	})
@@ -244,11 +245,8 @@ func TestAZeroedSectorInTheBackupIsNotTakenForAPowerCut(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.put(long)
 		require.NoError(t, s.Close(s.ctx))
-		name, to := filepath.Join(s.dir, history.SegmentFile(0, segmentSize)), newPath(t)
-		b, err := os.ReadFile(name)
-		require.NoError(t, err)
-		clear(b[1024:2048])
-		require.NoError(t, os.WriteFile(name, b, 0o600))
+		to := newPath(t)
+		zero(t, s.dir, 1024, 2048)
 		require.NoError(t, s.backup.Upload(s.ctx, s.dir))
 		res, err := s.backup.Restore(s.ctx, to, backup.Point{}, nil)
 		require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func TestMemoryStaysBoundedWithPacksThatDoNotCompress(t *testing.T) {
@@ -24,10 +25,10 @@ func TestMemoryStaysBoundedWithPacksThatDoNotCompress(t *testing.T) {
 	}
 	require.NoError(t, s.Close(s.ctx))
 	to := backup.Dir(t.TempDir())
-	require.NoError(t, backup.New(to, nil).Upload(s.ctx, s.dir))
+	require.NoError(t, backups.New(to, nil).Upload(s.ctx, s.dir))
 	runtime.GC()
 	peaks := map[string]uint64{}
-	_, err := backup.New(to, nil).Restore(s.ctx, filepath.Join(t.TempDir(), "new"), backup.Point{}, &backup.RestoreOptions{
+	_, err := backups.New(to, nil).Restore(s.ctx, filepath.Join(t.TempDir(), "new"), backup.Point{}, &backup.RestoreOptions{
 		Progress: func(phase string, _, _ int64) {
 			var stats runtime.MemStats
 			runtime.ReadMemStats(&stats)

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/saved"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func TestATimeChoosesTheHistoryThatWasLiveThen(t *testing.T) {
@@ -96,9 +97,9 @@ func TestTheWritersOfAHistoryCostFewFetches(t *testing.T) {
 		at := int64(i)
 		forged(t, b, pack.Name{Kind: pack.Full, From: at, To: at + 1, Oldest: at, Time: at, Before: pack.Sum(i), After: pack.Sum(i + 1)}, writer)
 	}
-	all, err := backup.New(b, nil).Histories(t.Context())
+	all, err := backups.New(b, nil).Histories(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []backup.Writer{
+	require.Equal(t, []backups.Writer{
 		{Store: "B", Place: "host of B", Since: time.UnixMilli(401), Until: time.UnixMilli(402)},
 		{Store: "A", Place: "host of A", Since: time.UnixMilli(101), Until: time.UnixMilli(400)},
 		{Since: time.UnixMilli(1), Until: time.UnixMilli(100)},

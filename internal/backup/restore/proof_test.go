@@ -13,8 +13,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 // failing returns the site with a copy of its bucket, in which the reads of some objects fail.
@@ -48,14 +50,14 @@ func (s *site) keyed(digits string) *site {
 	keys, err := backup.ParseKeys(file)
 	require.NoError(s.t, err)
 	c := *s
-	c.backup = backup.New(s.bucket, &backup.Options{Keys: keys})
+	c.backup = backups.New(s.bucket, &backup.Options{Keys: keys})
 	return &c
 }
 
 // requireUnchecked requires that Verify names no problem, and returns what it could not check.
 func (s *site) requireUnchecked(cause error) []string {
 	s.t.Helper()
-	v, err := s.backup.Verify(s.ctx, nil)
+	v, err := s.backup.Verify(s.ctx, history.VerifyOptions{})
 	require.ErrorIs(s.t, err, cause)
 	require.NotErrorIs(s.t, err, fs.ErrNotExist)
 	require.Empty(s.t, v.Problems)
@@ -89,7 +91,7 @@ func TestVerifyGoesOnAfterOneFailingObjectButNotInAnOutage(t *testing.T) {
 		s.put(long + long)
 		s.upload()
 		packs, outage := s.bucket.Names("log/"), errors.New("no answer")
-		v, err := s.damaged(packs[2]).failing(outage, packs[0]).backup.Verify(s.ctx, nil)
+		v, err := s.damaged(packs[2]).failing(outage, packs[0]).backup.Verify(s.ctx, history.VerifyOptions{})
 		require.ErrorIs(t, err, outage)
 		require.Contains(t, v.Unchecked[0], packs[0])
 		require.Contains(t, v.Problems[0], packs[2])
@@ -109,7 +111,7 @@ func TestAnAnswerThatIsCutShortProvesNothing(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.put("a")
 		s.upload()
-		v, err := backup.New(cutting{s.bucket}, nil).Verify(s.ctx, nil)
+		v, err := backups.New(cutting{s.bucket}, nil).Verify(s.ctx, history.VerifyOptions{})
 		require.Error(t, err)
 		require.Empty(t, v.Problems)
 	})
@@ -143,7 +145,7 @@ func TestAGuessAboutAForkDeletesNothingAndIsNotSilent(t *testing.T) {
 		s.upload()
 		time.Sleep(time.Hour)
 		s = s.failing(buckettest.ErrRefused, s.bucket.Names("log/")[0])
-		_, err := backup.New(s.bucket, &backup.Options{MaxAge: time.Minute}).Prune(s.ctx, nil)
+		_, err := backups.New(s.bucket, nil).Prune(s.ctx, time.Minute, history.PruneOptions{})
 		require.ErrorIs(t, err, fs.ErrPermission)
 		require.Zero(t, s.bucket.Counts().Deletes)
 		require.Contains(t, s.restore(backup.Point{}).result.Warnings[0], "could not check")
@@ -187,7 +189,7 @@ func TestALostNewerKeyBlocksOnlyTheLaterMoments(t *testing.T) {
 				}
 
 				s.bucket.Reset()
-				_, err := old.backup.Prune(s.ctx, nil)
+				_, err := old.backup.Prune(s.ctx, 0, history.PruneOptions{})
 				require.ErrorIs(t, err, pack.ErrKey)
 				require.Zero(t, s.bucket.Counts().Deletes)
 				require.ErrorIs(t, old.backup.Upload(s.ctx, s.dir), pack.ErrKey)
@@ -235,7 +237,7 @@ func TestAPackWithAMissingKeyIsNotAGap(t *testing.T) {
 			s.put(long[:11])
 			s.keyed(keys).upload()
 		}
-		_, err := s.keyed("123").backup.Prune(s.ctx, nil)
+		_, err := s.keyed("123").backup.Prune(s.ctx, 0, history.PruneOptions{})
 		require.NoError(t, err)
 		s = s.keyed("13")
 		require.NotEmpty(t, s.requireUnchecked(pack.ErrKey))

@@ -10,7 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func TestPruneRemovesOrphanTailsThatASoundFullPackCovers(t *testing.T) {
@@ -23,7 +25,7 @@ func TestPruneRemovesOrphanTailsThatASoundFullPackCovers(t *testing.T) {
 		require.Len(t, s.histories(), 1)
 		tails := s.bucket.Names("tail/")
 		broken := s.damaged(s.bucket.Names("log/")[0])
-		_, err := broken.backup.Prune(s.ctx, nil)
+		_, err := broken.backup.Prune(s.ctx, 0, history.PruneOptions{})
 		require.ErrorContains(t, err, "nothing was deleted")
 		require.Equal(t, tails[:2], s.prune(0, false).Deleted)
 		require.Equal(t, long[:13], s.restore(backup.Point{}).letters())
@@ -87,7 +89,7 @@ func TestNothingIsDeletedAfterAnIncompleteListing(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s = s.aged()
 		s.bucket.SetHook(func(context.Context, buckettest.Op, string) error { return buckettest.ErrLostAnswer })
-		_, err := backup.New(s.bucket, &backup.Options{MaxAge: time.Second}).Prune(s.ctx, nil)
+		_, err := backups.New(s.bucket, nil).Prune(s.ctx, time.Second, history.PruneOptions{})
 		require.ErrorContains(t, err, "list the backup")
 		require.Zero(t, s.bucket.Counts().Deletes)
 	})
@@ -135,7 +137,7 @@ func TestTheClaimIsNeitherForeignNorABackup(t *testing.T) {
 		s.put("a")
 		s.upload()
 		require.NoError(t, s.bucket.Put(s.ctx, bucket.ClaimName, []byte("any")))
-		v, err := s.backup.Verify(s.ctx, nil)
+		v, err := s.backup.Verify(s.ctx, history.VerifyOptions{})
 		require.NoError(t, err)
 		require.Empty(t, v.Warnings)
 		require.Empty(t, s.prune(time.Nanosecond, false).Deleted)

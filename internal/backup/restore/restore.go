@@ -12,9 +12,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/engine/workdir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
-	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -24,6 +24,16 @@ type Options struct {
 	Progress func(phase string, done, total int64)
 	// Store holds further options for the recovery, such as a clock.
 	Store rocketstore.Options
+	// Mender is nil in the library.
+	Mender Mender
+}
+
+// Mender works on files that the store itself cannot open or cut. It needs forensics, so only storectl has one.
+type Mender interface {
+	// Cut ends the log at a physical offset. It returns what the store lacks, because the cut cannot take it back.
+	Cut(ctx context.Context, fsys mappedfile.FS, at int64) (gone []string, err error)
+	// WriteWheel derives RocketMQ's timer files from a damaged log.
+	WriteWheel(ctx context.Context, fsys mappedfile.FS) (warnings []string, err error)
 }
 
 // Result is described by backup.Restored.

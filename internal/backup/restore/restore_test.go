@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -242,7 +243,7 @@ func TestARestoreContinuesAfterAPowerCutAtAnyStep(t *testing.T) {
 func TestATestRestoreDoesNotWriteToTheRealPrefix(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		require.NoError(t, s.Close(s.ctx))
-		s = open(t, s.dir, s.bucket, &rocketstore.Options{Backup: backup.New(named{s.bucket}, nil)})
+		s = open(t, s.dir, s.bucket, &rocketstore.Options{Backup: backups.New(named{s.bucket}, nil)})
 		s.put("abc")
 		require.NoError(t, s.Close(s.ctx))
 		s.bucket.Reset()

@@ -2,41 +2,45 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"io"
 
-	"github.com/rocketstore/rocketstore/internal/forensics/finding"
-	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/forensics/timers"
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/tool/pending"
-	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // completeTimers writes RocketMQ's timer wheel, and counts the overdue timers if any timer waits.
 func (r *restorer) completeTimers(ctx context.Context, waiting bool) error {
-	rebuild, err := r.needsWheel()
-	if err != nil || !rebuild && !waiting {
+	wheel, err := r.needsWheel()
+	if err != nil || !wheel && !waiting {
 		return err
 	}
-	d, err := read.Open(readfs.Of(r.to))
-	if err == nil && rebuild {
-		_, err = timers.Rebuild(ctx, d, r.to, func(f finding.Finding) { r.warnf("%s: %s", f.File, f.Text) })
-	}
-	if err != nil || !waiting {
+	return r.withStore(ctx, func(s *rocketstore.Store) error {
+		found, err := (*assembly.Store)(s).Timers().Survey(ctx, wheel)
+		r.result.OverdueTimers = found.Overdue
+		if found.Inferred {
+			r.warnf("%s: %s", timerlog.CheckpointFile, found.Explain(history.TimeText))
+		}
+		return err
+	})
+}
+
+// mendTimers writes RocketMQ's timer wheel for a store that does not open.
+func (r *restorer) mendTimers(ctx context.Context) error {
+	wheel, err := r.needsWheel()
+	if err != nil || !wheel {
 		return err
 	}
-	now := r.now()
-	for timer, err := range pending.List(ctx, d, pending.Query{Kinds: []string{pending.Timer}}, func(finding.Finding) {}) {
-		if err != nil {
-			return err
-		}
-		if timer.Due <= now {
-			r.result.OverdueTimers++
-		}
+	if r.Mender == nil {
+		return errors.New("only storectl derives it from a damaged log")
 	}
-	return nil
+	warnings, err := r.Mender.WriteWheel(ctx, r.to)
+	r.warnings = append(r.warnings, warnings...)
+	return err
 }
 
 // needsWheel reports whether RocketMQ would look for timers in a wheel that is not there. A store that delivers nothing leaves

@@ -10,9 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func (r *rig) lose(prefix string) {
@@ -118,7 +120,7 @@ func TestALostPackThatTheStoreNoLongerHasIsAWarningUntilItIsPruned(t *testing.T)
 		require.Contains(r, r.warning(), "from offset 16384 to 32768, which the store no longer has")
 		require.True(r, r.backup.Status().Incomplete)
 
-		_, err := backup.New(r.bucket, &backup.Options{MaxAge: time.Second}).Prune(r.Context(), nil)
+		_, err := backups.New(r.bucket, nil).Prune(r.Context(), time.Second, history.PruneOptions{})
 		require.NoError(r, err)
 		time.Sleep(125 * time.Second)
 		require.Empty(r, r.warning())
@@ -144,12 +146,12 @@ func TestKeepPrunesFromInside(t *testing.T) {
 
 func TestASingleUploadPrunesOnlyIfItIsToKeepLess(t *testing.T) {
 	withRig(t, func(r *rig) {
-		r.openWithBackup(&backup.Options{Interval: 2 * time.Second, MaxAge: time.Second})
+		r.openWithBackup(&backup.Options{Interval: 2 * time.Second})
 		r.age(4)
 		r.stop()
 		first := r.bucket.Names("log/")[0]
 		require.Contains(r, first, "log/00000000000000000000-")
-		require.NoError(r, backup.New(r.bucket, &backup.Options{Keep: time.Second}).Upload(r.Context(), r.dir))
+		require.NoError(r, backups.New(r.bucket, &backup.Options{Keep: time.Second}).Upload(r.Context(), r.dir))
 		require.NotContains(r, r.bucket.Names("log/"), first)
 		require.True(r, r.claim().Free)
 	})

@@ -39,7 +39,7 @@
 //
 // # A cut of the log
 //
-// An open store counts its cuts. But when another process cuts the log of a [Dir] and writes it again, only the bytes show that.
+// An open store counts its cuts. But when another process cuts the log of a directory and writes it again, only the bytes show that.
 // So each round reads the last uploaded record again (logCopy.checkUnchanged). If it differs, the uploader begins again with a
 // listing.
 package upload

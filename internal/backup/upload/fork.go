@@ -134,7 +134,7 @@ func compareRecords(p history.Pack, good []byte, seg snapshot.Segment, f *snapsh
 		}
 		damaged = true
 	}
-	return damaged, false, readError(s)
+	return damaged, false, ReadError(s)
 }
 
 // patch replaces damaged bytes at a physical offset, until a cut or a repair changes them.

@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/upload"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -34,7 +35,7 @@ type rig struct {
 	bucket *buckettest.Bucket
 	opts   rocketstore.Options
 	store  *rocketstore.Store
-	backup *backup.Backup
+	backup *backups.Backup
 }
 
 // withRig runs a test on a simulated clock.
@@ -58,7 +59,7 @@ func (r *rig) open() {
 }
 
 func (r *rig) openWithBackup(o *backup.Options) {
-	r.backup = backup.New(r.bucket, o)
+	r.backup = backups.New(r.bucket, o)
 	r.opts.Backup = r.backup
 	r.open()
 }
@@ -67,7 +68,7 @@ func (r *rig) openWithBackup(o *backup.Options) {
 func (r *rig) beside(fullSize int64) *upload.Uploader { return r.besideTo(r.bucket, fullSize) }
 
 func (r *rig) besideTo(b backup.Bucket, fullSize int64) *upload.Uploader {
-	d, err := upload.OpenDir(r.dir, nil, "")
+	d, err := backups.OpenDir(r.dir, nil, "")
 	require.NoError(r, err)
 	u := upload.New(d, upload.Options{Bucket: b, FullSize: fullSize})
 	r.Cleanup(u.Detach)

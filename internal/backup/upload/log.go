@@ -162,11 +162,11 @@ func (l *logCopy) nextEnd(seg snapshot.Segment, f *snapshot.File, end int64) (in
 			}
 		}
 	}
-	return mark, pack.Full, readError(s)
+	return mark, pack.Full, ReadError(s)
 }
 
-// readError returns the error of a scan, unless that is only damage.
-func readError(s *commitlog.Scanner) error {
+// ReadError returns the error of a scan, unless that is only damage.
+func ReadError(s *commitlog.Scanner) error {
 	if errors.Is(s.Err(), mappedfile.ErrCorrupt) {
 		return nil
 	}

@@ -9,12 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -80,7 +82,7 @@ func TestTwoWritersOfOtherLogsLeaveTwoWholeHistories(t *testing.T) {
 		r.flush(r.backup)
 		twin := newRig(r.T, r.bucket)
 		twin.dir = golden.Copy(r, r.dir)
-		twin.backup = backup.New(unaware{r.bucket, buckettest.New()}, nil)
+		twin.backup = backups.New(unaware{r.bucket, buckettest.New()}, nil)
 		twin.opts.Backup = twin.backup
 		twin.open()
 		twin.put("Twin", 3)
@@ -105,9 +107,9 @@ func TestAWipedStoreIsRefusedOnAUsedPrefix(t *testing.T) {
 		require.ErrorIs(r, r.backup.Flush(r.Context()), backup.ErrOtherStore)
 		require.Contains(r, r.store.Stats().Backup.Warning, "restore it")
 		r.put("T", 150)
-		require.ErrorIs(r, backup.New(r.bucket, nil).Follow(r.Context(), r.dir), backup.ErrOtherStore)
+		require.ErrorIs(r, backups.New(r.bucket, nil).Follow(r.Context(), r.dir), backup.ErrOtherStore)
 		require.Equal(r, names, r.bucket.Names(""))
-		require.NoError(r, backup.New(r.bucket, &backup.Options{NewHistory: true}).Upload(r.Context(), r.dir))
+		require.NoError(r, backups.New(r.bucket, &backup.Options{NewHistory: true}).Upload(r.Context(), r.dir))
 		r.put("T", 1)
 		r.flush(r.beside(0))
 		r.requireHistories(r.log(), log)
@@ -293,7 +295,7 @@ func TestFollowOutlastsAnOutageAndUploadsTheRestAtItsEnd(t *testing.T) {
 		r.open()
 		r.put("T", 1)
 		ctx, stop := context.WithCancel(r.Context())
-		b, ended := backup.New(r.bucket, nil), make(chan error, 1)
+		b, ended := backups.New(r.bucket, nil), make(chan error, 1)
 		go func() { ended <- b.Follow(ctx, r.dir) }()
 		time.Sleep(time.Second)
 		r.on(buckettest.Put, "", refuse)
@@ -302,7 +304,7 @@ func TestFollowOutlastsAnOutageAndUploadsTheRestAtItsEnd(t *testing.T) {
 		require.Positive(r, b.Status().Behind)
 		r.bucket.SetHook(nil)
 		time.Sleep(10 * time.Second)
-		require.Equal(r, backup.Status{Active: true, Uploaded: end, Failures: 2}, b.Status())
+		require.Equal(r, rocketstore.BackupStats{Active: true, Uploaded: end, Failures: 2}, b.Status())
 		r.put("T", 1)
 		stop()
 		require.NoError(r, <-ended)

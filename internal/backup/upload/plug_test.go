@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -135,7 +136,7 @@ func TestTheStoreRecordsItsBackupsButCopiesDoNot(t *testing.T) {
 		root := golden.TempDir(r)
 		a, b := backup.Dir(filepath.Join(root, "a")), backup.Dir(filepath.Join(root, "b"))
 		for _, to := range []backup.Bucket{a, b, a} {
-			r.opts.Backup = backup.New(to, nil)
+			r.opts.Backup = backups.New(to, nil)
 			r.open()
 			r.put("T", 1)
 			require.NoError(r, r.store.Close(r.Context()))
@@ -143,7 +144,7 @@ func TestTheStoreRecordsItsBackupsButCopiesDoNot(t *testing.T) {
 		r.open()
 		snapshot, restored := filepath.Join(root, "snapshot"), filepath.Join(root, "restored")
 		require.NoError(r, r.store.Snapshot(r.Context(), snapshot))
-		_, err := backup.New(a, nil).Restore(r.Context(), restored, backup.Point{}, nil)
+		_, err := backups.New(a, nil).Restore(r.Context(), restored, backup.Point{}, nil)
 		require.NoError(r, err)
 		for dir, want := range map[string][]string{r.dir: {bucket.URL(a), bucket.URL(b)}, snapshot: nil, restored: nil} {
 			urls, err := offsite.Recorded(mappedfile.IOFS(os.DirFS(dir)))

@@ -13,12 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -130,7 +130,7 @@ func TestAStoreOfRocketMQKeepsItsShapeAndQueues(t *testing.T) {
 func TestDLedgerAndBatchQueuesAreRefusedByName(t *testing.T) {
 	for want, dir := range map[string]string{"DLedger": golden.UnpackMode(t, "dledger-4.9.7"), "batch queues": golden.Unpack(t, "rocketmq-5.3.3/batchcq")} {
 		b := buckettest.New()
-		err := backup.New(b, nil).Follow(t.Context(), dir)
+		err := backups.New(b, nil).Follow(t.Context(), dir)
 		require.ErrorIs(t, err, errors.ErrUnsupported)
 		require.ErrorContains(t, err, want)
 		require.Zero(t, b.Counts())

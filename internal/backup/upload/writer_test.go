@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/backup/claim"
@@ -20,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -40,7 +42,7 @@ func (r *rig) copyBy(way string) *rig {
 	c.dir = filepath.Join(c.dir, way)
 	switch way {
 	case "restore":
-		_, err := backup.New(r.bucket, nil).Restore(r.Context(), c.dir, backup.Point{}, nil)
+		_, err := backups.New(r.bucket, nil).Restore(r.Context(), c.dir, backup.Point{}, nil)
 		require.NoError(r, err)
 	case "snapshot":
 		require.NoError(r, r.store.Snapshot(r.Context(), c.dir))
@@ -171,7 +173,7 @@ func TestAStoreThatWasRestoredAfterADisasterContinuesAfterOneTerm(t *testing.T) 
 		require.Contains(r, next.warning(), "waits up to")
 		require.Equal(r, before, r.author())
 		time.Sleep(2 * time.Second)
-		require.Equal(r, backup.Status{Active: true, Uploaded: next.store.Stats().LogEnd}, next.backup.Status())
+		require.Equal(r, rocketstore.BackupStats{Active: true, Uploaded: next.store.Stats().LogEnd}, next.backup.Status())
 		require.NotEqual(r, before, r.author())
 		next.requireHistories(next.log())
 		histories, err := next.backup.Histories(r.Context())
@@ -257,7 +259,7 @@ func TestTheLagGrowsInAnOutageThatBeginsWhileTheStoreIsIdle(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.open()
 		before := r.put("T", 1)
-		outside := backup.New(r.bucket, nil)
+		outside := backups.New(r.bucket, nil)
 		following, stop := context.WithCancel(r.Context())
 		ended := make(chan error)
 		go func() { ended <- outside.Follow(following, r.dir) }()
@@ -280,13 +282,13 @@ func TestASecondRunOfOneStoreFailsButBarsNobody(t *testing.T) {
 		ctx, cancel := context.WithTimeout(r.Context(), term)
 		defer cancel()
 		owner := r.claim().Run
-		err := backup.New(r.bucket, nil).Upload(ctx, r.dir)
+		err := backups.New(r.bucket, nil).Upload(ctx, r.dir)
 		require.ErrorIs(r, err, backup.ErrOtherWriter)
 		require.ErrorContains(r, err, "stop one of the two")
 		require.Equal(r, owner, r.claim().Run)
 
 		following, stop := context.WithCancel(r.Context())
-		second, ended := backup.New(r.bucket, nil), make(chan error)
+		second, ended := backups.New(r.bucket, nil), make(chan error)
 		go func() { ended <- second.Follow(following, r.dir) }()
 		time.Sleep(term)
 		require.Contains(r, second.Status().Warning, "stop one of the two")
@@ -319,7 +321,7 @@ func (g gatedBucket) Put(ctx context.Context, name string, data []byte) error {
 func TestAnOwnerThatHasLostItsClaimChangesNothing(t *testing.T) {
 	withRig(t, func(r *rig) {
 		gate, b := r.gated()
-		r.backup = backup.New(b, &backup.Options{NewHistory: true}) // it has had its effect by then
+		r.backup = backups.New(b, &backup.Options{NewHistory: true}) // it has had its effect by then
 		r.opts.Backup = r.backup
 		r.open()
 		r.put("T", 10)

@@ -109,7 +109,7 @@ func (c *checker) checkCheckpoint() {
 	if end > 0 && c.checkpoint.QueueOffset > end {
 		c.report(finding.WrongTimer, c.ifClean(finding.Warning), file, 16, "the queue offset is %d, but the timer queue ends at %d", c.checkpoint.QueueOffset, end)
 	}
-	if c.inferred && c.checkpoint.QueueOffset > 0 && !c.inRocksDB {
+	if c.progress.Inferred && c.checkpoint.QueueOffset > 0 && !c.inRocksDB {
 		c.report(finding.WrongTimer, c.ifClean(finding.Warning), file, 0, "the read time is %s, but the log shows no delivery of a timer that is due at %s",
 			finding.Time(c.checkpoint.ReadTime), finding.Time(c.index.Earliest()))
 	}

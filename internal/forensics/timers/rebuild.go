@@ -50,44 +50,16 @@ func RebuildFrom(ctx context.Context, d *read.Dir, to mappedfile.FS, first *int6
 }
 
 func rebuildTimers(ctx context.Context, d *read.Dir, to mappedfile.FS, locate func(*read.Source) error, report func(finding.Finding)) (waiting int64, err error) {
-	err = withState(ctx, d, locate, func(t *state) error {
-		if t.inferred {
-			report(finding.Finding{
-				Kind: finding.NoTimerProgress, Severity: finding.Warning, File: timerlog.CheckpointFile,
-				Text: "the file is missing or wrong; the log shows that all timers before " + finding.Time(t.progress.ReadTime) + " were delivered, and later deliveries may repeat",
-			})
+	err = withState(ctx, d, locate, func(t *state) (err error) {
+		if t.progress.Inferred {
+			report(finding.Finding{Kind: finding.NoTimerProgress, Severity: finding.Warning, File: timerlog.CheckpointFile, Text: t.progress.Explain(finding.Time)})
 		}
-		shape, err := timerlog.ReadShape(d.Lenient())
-		if err != nil {
-			return err
-		}
-		wheel := t.index.State(ctx, t, time.Now().UnixMilli())
-		if t.progress.Enqueued > 0 {
-			wheel = carry(wheel, t.progress)
-		}
-		seed := t.checkpoint // Write keeps the shape and the data version that it finds
-		seed.Shape, seed.Carried = shape, !seed.Own
-		if err := timerlog.WriteCheckpoint(to, seed); err != nil {
+		old := t.checkpoint
+		if old.Shape, err = timerlog.ReadShape(d.Lenient()); err != nil {
 			return err
 		}
 		waiting = t.index.Waiting(timerindex.Any).Len()
-		return timerlog.Write(to, wheel)
+		return t.index.WriteWheel(ctx, t, to, old, t.progress.Progress, time.Now().UnixMilli())
 	})
 	return waiting, err
-}
-
-// carry returns the state as of RocketMQ's progress, so that the new checkpoint ends the same timers as the old one.
-func carry(s timerlog.State, p timerindex.Progress) timerlog.State {
-	all, end := s.Waiting, min(s.End, p.Enqueued)
-	s.Carried, s.Now, s.Earliest, s.First, s.End = true, p.ReadTime, p.ReadTime, min(s.First, end), end
-	s.Waiting = func(yield func(timerlog.Timer, error) bool) {
-		for t, err := range all {
-			t.Out = max(t.Out, p.ReadTime)
-			pastEnd := err == nil && t.QueueOffset >= end
-			if pastEnd || !yield(t, err) {
-				return
-			}
-		}
-	}
-	return s
 }

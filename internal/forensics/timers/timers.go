@@ -38,9 +38,8 @@ type state struct {
 	dir           *read.Dir
 	index         *timerindex.Index
 	checkpoint    timerlog.Checkpoint
-	checkpointErr error               // it is missing or damaged
-	progress      timerindex.Progress // of RocketMQ
-	inferred      bool                // the progress comes from the delivered copies
+	checkpointErr error // it is missing or damaged
+	progress      timerindex.Reached
 	inRocksDB     bool
 	deleted       []int64 // queue offsets of the timers that endDeleted has ended
 }
@@ -72,36 +71,26 @@ func withState(ctx context.Context, d *read.Dir, locate func(*read.Source) error
 }
 
 // adopt ends the timers that RocketMQ has delivered. After a search of the log it also infers the progress, for a rebuild.
-func (t *state) adopt(ctx context.Context) error {
-	var readTime, lastTime int64
-	before := t.index.Waiting(timerindex.Any).Len()
-	_, _, err := t.index.TakeOver(t, timerindex.Takeover{
-		Progress: t.progress, Lacking: t.inRocksDB || timerindex.LacksProgress(t.checkpoint, t), Now: time.Now().UnixMilli(),
+func (t *state) adopt(ctx context.Context) (err error) {
+	t.progress, err = t.index.TakeOverAndInfer(t, timerindex.Takeover{
+		Progress: t.progress.Progress, Lacking: t.inRocksDB || timerindex.LacksProgress(t.checkpoint, t), Now: time.Now().UnixMilli(),
 		LastStoreTime: func() (int64, error) {
 			last, err := t.Log.At(t.dir.LastGoodRecord(ctx))
-			if last != nil {
-				lastTime = last.StoreTimestamp
+			if last == nil {
+				return 0, cmp.Or(err, ctx.Err())
 			}
-			return lastTime, cmp.Or(err, ctx.Err())
+			return last.StoreTimestamp, cmp.Or(err, ctx.Err())
 		},
 		Search: func(from int64, yield func(*commitlog.Record) bool) error {
 			more := true
 			return t.dir.EachServed(ctx, from, func(r *read.LogRecord) {
 				kept := t.ScanEnd == 0 || r.PhysicalOffset < t.ScanEnd
-				if delivered, ok := timerindex.Delivered(&r.Record); ok && more && kept {
-					readTime = max(readTime, timerindex.OutOf(delivered.Due)+1000)
+				if more && kept {
 					more = yield(&r.Record)
 				}
 			})
 		},
 	})
-	_, end := t.Bounds(names.TimerTopic, 0)
-	if t.progress.Enqueued == 0 && t.index.Waiting(timerindex.Any).Len() < before {
-		t.progress, t.inferred = timerindex.Progress{ReadTime: readTime, Enqueued: end}, true
-	}
-	if t.index.WaitsDespite(t.progress) { // the read time stops at the first timer without a copy, so nothing is lost
-		t.progress.ReadTime, t.inferred = min(timerindex.OutOf(t.index.Earliest()), max(readTime, timerindex.OutOf(lastTime+1))), true
-	}
 	return err
 }
 
@@ -111,7 +100,7 @@ func (t *state) readProgress(d *read.Dir) error {
 	if err != nil && d.Exists(timerlog.CheckpointFile) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, mappedfile.ErrCorrupt) {
 		return err
 	}
-	t.checkpoint, t.checkpointErr, t.progress = c, err, timerindex.ProgressOf(c)
+	t.checkpoint, t.checkpointErr, t.progress.Progress = c, err, timerindex.ProgressOf(c)
 	if !timerindex.MayUseRocksDB(c, d.Stored().Mapped()) {
 		return nil
 	}
@@ -133,7 +122,7 @@ func (t *state) readProgress(d *read.Dir) error {
 	if t.progress.Enqueued > 0 { // either may hold a timer
 		stored = timerindex.Progress{ReadTime: min(stored.ReadTime, t.progress.ReadTime), Enqueued: max(stored.Enqueued, t.progress.Enqueued)}
 	}
-	t.progress, t.inRocksDB = stored, true
+	t.progress.Progress, t.inRocksDB = stored, true
 	return err
 }
 

@@ -40,12 +40,9 @@ func (s *Service) readForeign() error {
 
 // adopt ends the timers that RocketMQ has delivered. The index has read the log up to a physical offset.
 func (s *Service) adopt(ctx context.Context, upTo int64) error {
-	t := timerindex.Takeover{
-		Progress: s.foreign, Lacking: s.unknown, Copy: s.opts.Copies(), Now: s.store.Now(),
-		LastStoreTime: func() (int64, error) { return s.opts.LastStoreTime, nil },
-	}
-	if !s.opts.Hold { // a tool or a copy should not read the whole log
-		t.Search = func(from int64, yield func(*commitlog.Record) bool) error { return s.search(ctx, from, upTo, yield) }
+	t := s.evidence(ctx, upTo)
+	if s.opts.Hold { // a tool or a copy should not read the whole log
+		t.Search = nil
 	}
 	adopted, unsure, err := s.index.TakeOver(s.source, t)
 	if adopted.Enqueued > 0 {
@@ -58,6 +55,15 @@ func (s *Service) adopt(ctx context.Context, upTo int64) error {
 	next, _ := s.index.Position()
 	s.adopted = next >= s.foreign.Enqueued || upTo >= end
 	return nil
+}
+
+// evidence returns what shows RocketMQ's deliveries up to a physical offset.
+func (s *Service) evidence(ctx context.Context, upTo int64) timerindex.Takeover {
+	return timerindex.Takeover{
+		Progress: s.foreign, Lacking: s.unknown, Copy: s.opts.Copies(), Now: s.store.Now(),
+		LastStoreTime: func() (int64, error) { return s.opts.LastStoreTime, nil },
+		Search:        func(from int64, yield func(*commitlog.Record) bool) error { return s.search(ctx, from, upTo, yield) },
+	}
 }
 
 // search yields the intact records between two physical offsets.

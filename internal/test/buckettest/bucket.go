@@ -144,7 +144,7 @@ func (b *Bucket) Get(ctx context.Context, name string, at, n int64) ([]byte, err
 		if data, found = b.objects[name]; !found {
 			return fs.ErrNotExist
 		}
-		n, err = bucket.Object{Name: name, Size: int64(len(data))}.Length(at, n)
+		n, err = bucket.Length(bucket.Object{Name: name, Size: int64(len(data))}, at, n)
 		b.counts.GetBytes += n
 		return err
 	})

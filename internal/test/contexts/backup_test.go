@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 var backupRows = []row{
@@ -32,45 +34,45 @@ var backupRows = []row{
 			return s.afterRestart(s.has("T", "a b c d"))()
 		})
 	})},
-	{"backup.Backup.Flush", refuses, inShop(func(s *shop) trial {
+	{"backups.Backup.Flush", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()
 		return does(v.Flush, v.has("a b c d"))
 	})},
-	{"backup.Backup.Upload", refuses, inShop(func(s *shop) trial {
+	{"backups.Backup.Upload", refuses, inShop(func(s *shop) trial {
 		v := s.newVault()
 		return does(func(ctx context.Context) error { return v.Upload(ctx, s.dir) }, v.has("a b c"))
 	}, onDisk)},
-	{"backup.Backup.Follow", records, inShop(func(s *shop) trial {
+	{"backups.Backup.Follow", records, inShop(func(s *shop) trial {
 		v := s.newVault()
 		return does(func(ctx context.Context) error { return v.Follow(ctx, s.dir) }, v.has("a b c"))
 	}, onDisk)},
-	{"backup.Backup.Histories", refuses, inShop(func(s *shop) trial {
+	{"backups.Backup.Histories", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()
 		return reads(func(ctx context.Context) (bool, error) {
 			histories, err := v.Histories(ctx)
 			return len(histories) == 1, err
 		})
 	})},
-	{"backup.Backup.Verify", refuses, inShop(func(s *shop) trial {
+	{"backups.Backup.Verify", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()
 		return reads(func(ctx context.Context) (bool, error) {
-			verified, err := v.Verify(ctx, nil)
+			verified, err := v.Verify(ctx, history.VerifyOptions{})
 			return verified != nil, err
 		})
 	})},
-	{"backup.Backup.FS", refuses, inShop(func(s *shop) trial {
+	{"backups.Backup.FS", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()
 		return reads(func(ctx context.Context) (bool, error) {
 			files, err := v.FS(ctx, backup.Point{})
 			return files != nil, err
 		})
 	})},
-	{"backup.Backup.Restore", refuses, inShop(func(s *shop) trial {
+	{"backups.Backup.Restore", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()
 		dir := filepath.Join(golden.TempDir(s.t), "restored")
 		return does(func(ctx context.Context) error { return errOf(v.Restore(ctx, dir, backup.Point{}, nil)) }, exists(dir))
 	})},
-	{"backup.Backup.Prune", refuses, inShop(func(s *shop) trial {
+	{"backups.Backup.Prune", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()
 		for at := range int64(3) { // each offset makes a state, which the next one supersedes
 			s.SetConsumerOffset("T", "g", 0, at)
@@ -79,7 +81,7 @@ var backupRows = []row{
 		}
 		s.close()
 		time.Sleep(48 * time.Hour)
-		return does(func(ctx context.Context) error { return errOf(v.Prune(ctx, nil)) }, func() bool { return v.bucket.Counts().Deletes > 0 })
+		return does(func(ctx context.Context) error { return errOf(v.Prune(ctx, 0, history.PruneOptions{})) }, func() bool { return v.bucket.Counts().Deletes > 0 })
 	})},
 }
 
@@ -87,14 +89,14 @@ func onDisk(s *shop) { s.opts.FS, s.dir = nil, golden.TempDir(s.t) }
 
 // vault is the backup of a shop, in memory.
 type vault struct {
-	*backup.Backup
+	*backups.Backup
 	shop   *shop
 	bucket *buckettest.Bucket
 }
 
 func (s *shop) newVault() *vault {
 	bucket := buckettest.New()
-	return &vault{backup.New(bucket, &backup.Options{Interval: time.Hour, Logger: silent}), s, bucket}
+	return &vault{backups.New(bucket, &backup.Options{Interval: time.Hour, Logger: silent}), s, bucket}
 }
 
 // attachBackup restarts the store with a backup. After the first upload, it puts the message d.

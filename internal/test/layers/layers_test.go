@@ -79,11 +79,16 @@ func TestPackagesDoNotBringAlongWhatTheirUsersNeverAskedFor(t *testing.T) {
 			imports[c.pkg] = append(imports[c.pkg], target)
 		}
 	}
+	const tools = "internal/forensics internal/tool inspect report"
 	for pkg, unwanted := range map[string]string{
 		"inspect":                  ". internal/assembly internal/service internal/remoting",
 		"internal/forensics/check": ". internal/service internal/remoting",
 		"internal/tool/repair":     ".",
 		"internal/tool/convert":    ".",
+		"backup":                   tools,
+		"backup/s3":                tools,
+		"broker":                   tools,
+		"replicated":               tools,
 		"producer":                 "commitlog",
 		"consumer":                 "commitlog",
 		"namesrv":                  "commitlog",

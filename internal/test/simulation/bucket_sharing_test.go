@@ -12,6 +12,7 @@ import (
 	continuous "github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -120,9 +121,9 @@ func (w *world) pruneBackup() {
 	if !w.flush() {
 		return
 	}
-	pruner := continuous.New(b.bucket, &continuous.Options{MaxAge: pick(w, 0, time.Millisecond, 20*time.Second)})
+	maxAge := pick(w, 0, time.Millisecond, 20*time.Second)
 	newest := must(must(history.List(w.ctx, b.bucket.Clone(), nil)).Histories(w.ctx))[0].ID
-	done, err := pruner.Prune(w.ctx, &continuous.PruneOptions{History: newest})
+	done, err := backups.New(b.bucket, nil).Prune(w.ctx, maxAge, history.PruneOptions{History: newest})
 	if err != nil && !b.robbed && w.healthy() {
 		fail("Prune: %v", err)
 	}

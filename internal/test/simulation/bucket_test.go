@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -151,7 +152,7 @@ func (w *world) restore() {
 		return
 	}
 	o := rocketstore.Options{FS: memfs.New(), NoIndex: w.shape.NoIndex, Now: w.now, DedupWindow: w.opts.DedupWindow, Compaction: w.shape.Compaction}
-	res, err := restore.Into(w.ctx, l, o.FS, restore.Point{History: h.ID, To: m.end}, restore.Options{Store: o})
+	res, err := restore.Into(w.ctx, l, o.FS, restore.Point{History: h.ID, To: m.end}, restore.Options{Mender: backups.Mender{}, Store: o})
 	if err != nil || res.NeedsRepair || res.LogStart != m.start {
 		fail("the restore of %d to %d gives %+v, %v", m.start, m.end, res, err)
 	}

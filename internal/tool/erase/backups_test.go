@@ -8,12 +8,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/upload"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func TestABackupHoldsCompactedAndTieredMessagesInItsState(t *testing.T) {
 	for _, name := range []string{"compaction-5.3.3", "tiered-5.3.3"} {
 		fsys, b := unpackUnread(t, name), buckettest.New()
-		require.NoError(t, upload.New(&upload.Dir{Files: filesOf(t, fsys)}, upload.Options{Bucket: b}).Flush(t.Context()))
+		require.NoError(t, upload.New(&backups.Dir{Files: filesOf(t, fsys)}, upload.Options{Bucket: b}).Flush(t.Context()))
 		l, err := history.List(t.Context(), b, nil)
 		require.NoError(t, err)
 		l.Packs = nil // as if the log had expired

@@ -10,23 +10,25 @@ import (
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 )
 
 // Backup returns the backup at a URL. It adds the keys to the options.
-func (f *Flags) Backup(url string, o backup.Options) (*backup.Backup, error) {
+func (f *Flags) Backup(url string, o backup.Options) (*backups.Backup, error) {
 	b, keys, err := f.Open(url)
 	if err != nil {
 		return nil, err
 	}
 	o.Keys = (*backup.Keys)(keys)
-	return backup.New(b, &o), nil
+	return backups.New(b, &o), nil
 }
 
 // Upload holds the flags of the verbs that write a backup.
 type Upload struct {
 	Flags
 	backup.Options
+	LogDirs []string // of the store
 }
 
 // AddTo adds the flags to a verb.
@@ -44,7 +46,7 @@ func (u *Upload) CheckUnused() error {
 }
 
 // Target returns the backup to which the store in dir goes.
-func (u *Upload) Target(url, dir string) (*backup.Backup, error) {
+func (u *Upload) Target(url, dir string) (*backups.Backup, error) {
 	if u.Interval < 0 {
 		return nil, errors.New("--backup-interval must be positive")
 	}
@@ -57,5 +59,10 @@ func (u *Upload) Target(url, dir string) (*backup.Backup, error) {
 			return nil, fmt.Errorf("the backup %w", err)
 		}
 	}
-	return u.Backup(url, u.Options)
+	b, err := u.Backup(url, u.Options)
+	if err != nil {
+		return nil, err
+	}
+	b.LogDirs = u.LogDirs
+	return b, nil
 }

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/engine/workdir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/tool/tarball"
-	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 

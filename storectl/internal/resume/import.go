@@ -11,12 +11,12 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/engine/workdir"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
-	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 

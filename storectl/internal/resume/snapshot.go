@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/engine/workdir"
 	"github.com/rocketstore/rocketstore/internal/forensics/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 )
 
 const (

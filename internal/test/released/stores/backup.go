@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 // These lie beside the folder of the store in its archive. Only an encrypted backup has a key file.
@@ -22,12 +23,12 @@ func writeKey(dir string) error {
 }
 
 // backupIn returns the backup of the archive that is unpacked in dir.
-func backupIn(dir string) (*backup.Backup, error) {
+func backupIn(dir string) (*backups.Backup, error) {
 	keys, err := backup.ReadKeys(filepath.Join(dir, keyFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	return backup.New(namedBucket{backup.Dir(filepath.Join(dir, bucketDir))}, &backup.Options{Keys: keys}), nil
+	return backups.New(namedBucket{backup.Dir(filepath.Join(dir, bucketDir))}, &backup.Options{Keys: keys}), nil
 }
 
 // namedBucket keeps the temporary path out of the store, which records the URL of its bucket.

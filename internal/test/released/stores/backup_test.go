@@ -11,8 +11,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 )
 
 func TestBackupsOfEarlierReleasesRestoreWhole(t *testing.T) {
@@ -64,9 +66,9 @@ func requireUploadGoesOn(t *testing.T, dir string) {
 }
 
 // restore verifies a backup, and returns the directory of a store at its newest moment.
-func restore(t *testing.T, b *backup.Backup) string {
+func restore(t *testing.T, b *backups.Backup) string {
 	t.Helper()
-	verified, err := b.Verify(t.Context(), nil)
+	verified, err := b.Verify(t.Context(), history.VerifyOptions{})
 	require.NoError(t, err)
 	require.Empty(t, verified.Problems)
 	dir := filepath.Join(golden.TempDir(t), "store")

@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
 	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
@@ -208,7 +208,7 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 // serveBroker runs the broker until ctx ends, and then stops it within the grace period.
 func serveBroker(ctx context.Context, a *cli.App, o *broker.Options, f *brokerFlags, log *slog.Logger) error {
 	collector := &metrics.Broker{}
-	if b, ok := o.Store.Backup.(*backup.Backup); ok {
+	if b, ok := o.Store.Backup.(*backups.Backup); ok {
 		collector.Backup = b.Status
 	}
 	probes, err := metrics.Serve(ctx, f.http, collector, a.DroppedLines)

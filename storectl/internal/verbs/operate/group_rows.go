@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/client/groupadmin"
 	"github.com/rocketstore/rocketstore/internal/text/words"
-	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 

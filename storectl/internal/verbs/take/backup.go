@@ -8,8 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -71,7 +72,6 @@ func runBackup(ctx context.Context, a *cli.App, f *backupFlags, dir, url string)
 	if err := stores.CheckTiered(a); err != nil {
 		return err
 	}
-	f.TieredDir = a.Tiered
 	if f.Logger, err = cli.NewLogger(a.Err, "warn", a.LogFormat()); err != nil {
 		return err
 	}
@@ -79,6 +79,7 @@ func runBackup(ctx context.Context, a *cli.App, f *backupFlags, dir, url string)
 	if err != nil {
 		return err
 	}
+	b.TieredDir = a.Tiered
 	if f.follow {
 		err = uploadUntilSignal(ctx, a, f, b, dir)
 	} else {
@@ -99,7 +100,7 @@ func runBackup(ctx context.Context, a *cli.App, f *backupFlags, dir, url string)
 	return errors.Join(err, printBackupStatus(a, s))
 }
 
-func uploadOnce(ctx context.Context, a *cli.App, b *backup.Backup, dir string) error {
+func uploadOnce(ctx context.Context, a *cli.App, b *backups.Backup, dir string) error {
 	bar := a.Progress()
 	defer bar.Clear()
 	var total int64
@@ -110,7 +111,7 @@ func uploadOnce(ctx context.Context, a *cli.App, b *backup.Backup, dir string) e
 	})
 }
 
-func uploadUntilSignal(ctx context.Context, a *cli.App, f *backupFlags, b *backup.Backup, dir string) (err error) {
+func uploadUntilSignal(ctx context.Context, a *cli.App, f *backupFlags, b *backups.Backup, dir string) (err error) {
 	probes, err := metrics.Serve(ctx, f.http, metrics.Backup(b.Status), a.DroppedLines)
 	if err != nil {
 		return err
@@ -126,7 +127,7 @@ func uploadUntilSignal(ctx context.Context, a *cli.App, f *backupFlags, b *backu
 	})
 }
 
-func printBackupStatus(a *cli.App, s backup.Status) error {
+func printBackupStatus(a *cli.App, s rocketstore.BackupStats) error {
 	if a.JSON {
 		return errors.Join(a.Line(map[string]any{
 			"uploaded": s.Uploaded, "lagBytes": s.Behind, "lagMillis": s.Lag.Milliseconds(),

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -18,12 +21,12 @@ import (
 )
 
 // onBackup completes a verb whose first argument is the URL of a backup.
-func onBackup(cmd *cobra.Command, o *backup.Options, run func(*backup.Backup) error) *cobra.Command {
+func onBackup(cmd *cobra.Command, run func(*backups.Backup) error) *cobra.Command {
 	var f buckets.Flags
 	f.AddTo(cmd)
 	cmd.Long += "\n\n" + buckets.Help
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		b, err := f.Backup(args[0], *o)
+		b, err := f.Backup(args[0], backup.Options{})
 		if err != nil {
 			return err
 		}
@@ -66,7 +69,7 @@ WRITER is the store that has uploaded the history last. The exit status is 1 for
 no backup. It is 2 if a key is missing, or if objects must be thawed. Only verify finds damaged objects.`,
 		Args: cobra.ExactArgs(1),
 	}
-	return onBackup(cmd, &backup.Options{}, func(b *backup.Backup) error {
+	return onBackup(cmd, func(b *backups.Backup) error {
 		histories, err := b.Histories(cmd.Context())
 		if err != nil {
 			return err
@@ -82,7 +85,7 @@ no backup. It is 2 if a key is missing, or if objects must be thawed. Only verif
 	})
 }
 
-func printRanges(a *cli.App, histories []backup.History) error {
+func printRanges(a *cli.App, histories []backups.History) error {
 	idWidth := len("HISTORY")
 	for _, h := range histories {
 		idWidth = max(idWidth, len(h.ID))
@@ -90,7 +93,7 @@ func printRanges(a *cli.App, histories []backup.History) error {
 	t := a.Table(cli.Left("KIND", 7), cli.Left("SINCE", 24), cli.Left("UNTIL", 24), cli.Right("FROM", 14), cli.Right("TO", 14),
 		cli.Left("HISTORY", idWidth), cli.Left("WRITER", 0))
 	for _, h := range histories {
-		var writer backup.Writer
+		var writer backups.Writer
 		if len(h.Writers) > 0 {
 			writer = h.Writers[0]
 		}
@@ -103,12 +106,12 @@ func printRanges(a *cli.App, histories []backup.History) error {
 	return nil
 }
 
-func rangeRows(h backup.History) (rows []rangeRow) {
+func rangeRows(h backups.History) (rows []rangeRow) {
 	writers := []writerRow{}
 	for _, w := range h.Writers {
 		writers = append(writers, writerRow{w.Store, w.Place, millisOf(w.Since), millisOf(w.Until)})
 	}
-	add := func(kind string, r backup.Range) {
+	add := func(kind string, r backups.Range) {
 		rows = append(rows, rangeRow{h.ID, kind, millisOf(r.Since), millisOf(r.Until), r.From, r.To, writers})
 	}
 	for _, r := range h.Ranges {
@@ -129,7 +132,7 @@ func rangeRows(h backup.History) (rows []rangeRow) {
 }
 
 // reportHistories prints what the table does not show, and sets the exit status.
-func reportHistories(a *cli.App, histories []backup.History) {
+func reportHistories(a *cli.App, histories []backups.History) {
 	var frozen []string
 	for _, h := range histories {
 		for i := 1; i < len(h.Writers); i++ {
@@ -165,21 +168,21 @@ It is 2 if one could not be checked, as without the right to read it, its key, o
 	}
 	store := cmd.Flags().String("store", "", "compare with the log of this store directory")
 	flags.AddLogDirs(cmd, &r.LogDirs)
-	return onBackup(cmd, &backup.Options{}, func(b *backup.Backup) error {
+	return onBackup(cmd, func(b *backups.Backup) error {
 		switch {
 		case cmd.Flags().Changed("store"):
-			return stores.Read(a, &r, *store, func(d *read.Dir) error { return verifyBackup(a, b, backup.VerifyOptions{Store: d.FS}) })
+			return stores.Read(a, &r, *store, func(d *read.Dir) error { return verifyBackup(a, b, history.VerifyOptions{Store: d.FS}) })
 		case len(r.LogDirs) > 0:
 			return errors.New("--commitlog goes with --store")
 		}
-		return verifyBackup(a, b, backup.VerifyOptions{})
+		return verifyBackup(a, b, history.VerifyOptions{})
 	})
 }
 
-func verifyBackup(a *cli.App, b *backup.Backup, o backup.VerifyOptions) error {
+func verifyBackup(a *cli.App, b *backups.Backup, o history.VerifyOptions) error {
 	bar := a.Progress()
 	o.Progress = bar.Update
-	v, err := b.Verify(a.Verb.Context(), &o)
+	v, err := b.Verify(a.Verb.Context(), o)
 	bar.Clear()
 	if errors.Is(err, fs.ErrNotExist) { // all objects are missing
 		a.Missing(err)
@@ -207,7 +210,7 @@ func verifyBackup(a *cli.App, b *backup.Backup, o backup.VerifyOptions) error {
 }
 
 func backupPruneVerb(a *cli.App) *cobra.Command {
-	var o backup.Options
+	var maxAge time.Duration
 	cmd := &cobra.Command{
 		Use:   "prune URL [--older-than AGE]",
 		Short: "Delete the objects that are no longer needed",
@@ -218,14 +221,14 @@ It also deletes the leftovers of killed uploads, and thins out states to one an 
 It is safe beside an upload. The exit status is 1 if the bucket refuses a deletion.`,
 		Args: cobra.ExactArgs(1),
 	}
-	cmd.Flags().Var((*flags.Age)(&o.MaxAge), "older-than", "give up the moments before this age or time, such as 30d")
-	history := cmd.Flags().String("history", "", "the history in use; the others go once they are old enough")
+	cmd.Flags().Var((*flags.Age)(&maxAge), "older-than", "give up the moments before this age or time, such as 30d")
+	inUse := cmd.Flags().String("history", "", "the history in use; the others go once they are old enough")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only show what would be deleted; --json names the objects")
-	return onBackup(cmd, &o, func(b *backup.Backup) error {
-		if cmd.Flags().Changed("older-than") && o.MaxAge <= 0 {
+	return onBackup(cmd, func(b *backups.Backup) error {
+		if cmd.Flags().Changed("older-than") && maxAge <= 0 {
 			return errors.New("--older-than must be a positive age, or a time in the past")
 		}
-		p, err := b.Prune(cmd.Context(), &backup.PruneOptions{DryRun: *dryRun, History: *history})
+		p, err := b.Prune(cmd.Context(), maxAge, history.PruneOptions{DryRun: *dryRun, History: *inUse})
 		if err != nil {
 			return err
 		}

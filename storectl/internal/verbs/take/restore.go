@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 )
@@ -37,7 +38,7 @@ func restoreVerb(a *cli.App) *cobra.Command {
 	cmd.Flag("until").Usage = `end the log before the first record after this time, such as "2h ago"`
 	cmd.Flags().Int64Var(&at.To, "to", 0, "end the log at this physical offset")
 	cmd.Flags().StringVar(&at.History, "history", "", "the history to restore, if backup list shows several")
-	return onBackup(cmd, &backup.Options{}, func(b *backup.Backup) error {
+	return onBackup(cmd, func(b *backups.Backup) error {
 		if cmd.Flags().Changed("to") && (at.To <= 0 || times.Until != 0) {
 			return errors.New("--to wants an offset above 0, and does not go with --until")
 		}

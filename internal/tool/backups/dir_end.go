@@ -1,4 +1,4 @@
-package upload
+package backups
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/backup/upload"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
@@ -128,7 +129,7 @@ func (w *walk) scan(seg snapshot.Segment, f *snapshot.File) error {
 			break
 		}
 	}
-	return readError(s)
+	return upload.ReadError(s)
 }
 
 // endsWithZero reports whether the last bytes of a record are not written yet.

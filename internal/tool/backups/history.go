@@ -1,25 +1,19 @@
-package backup
+package backups
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/saved"
-	"github.com/rocketstore/rocketstore/internal/format/pack"
 )
-
-// ErrAmbiguous means that several histories were written at the same time, so [Point].History must name one.
-var ErrAmbiguous = history.ErrAmbiguous
 
 // History is one course that the log has taken. A cut, or a restored store that uploads again, starts another.
 type History struct {
-	// ID selects the history in a [Point]. It changes as the backup grows, but an earlier one works until its pack is pruned.
+	// ID selects the history in a [backup.Point]. It changes as the backup grows, but an earlier one works until its pack is pruned.
 	ID string
 	// Ranges are the parts in which a restore can end. Gaps are those that the bucket lacks.
 	Ranges, Gaps []Range
@@ -28,7 +22,7 @@ type History struct {
 	Bytes int64
 	// Writers are the last few stores that have uploaded it, the newest first. A restored store that goes on is a new writer.
 	Writers []Writer
-	// Locked are the parts that need a key which [Options].Keys lacks. They may belong to another history.
+	// Locked are the parts that need a key which the key file lacks. They may belong to another history.
 	Locked []Locked
 	// Frozen names its objects that are in an archive class. They are not lost, but must be thawed before a read.
 	Frozen []string
@@ -62,16 +56,12 @@ type Locked struct {
 type Range struct {
 	From, To     int64 // physical offsets
 	Since, Until time.Time
-	// Partial means that the bucket lacks a state, or older messages that the store had then. A restore needs [Point].Since.
+	// Partial means that the bucket lacks a state, or older messages that the store had then. A restore needs [backup.Point].Since.
 	Partial bool
 }
 
 func rangeOf(s history.Span, partial bool) Range {
 	return Range{s.From, s.To, time.UnixMilli(s.Oldest), time.UnixMilli(s.Time), partial}
-}
-
-func (b *Backup) list(ctx context.Context) (*history.Listing, error) {
-	return history.ListReadable(ctx, b.persistent(), (*pack.Keys)(b.opts.Keys))
 }
 
 // Histories returns what can be restored, the history with the latest upload first. Only [Backup.Verify] finds damaged objects.
@@ -140,65 +130,20 @@ func gapsOf(ctx context.Context, h *history.History) (gaps []history.Span, _ err
 	return slices.DeleteFunc(gaps, func(gap history.Span) bool { return h.Hides(gap.From, gap.To) }), err
 }
 
-// VerifyOptions configure [Backup.Verify]. The zero value, and nil, work.
-type VerifyOptions struct {
-	// Store is a store directory whose log is compared with the backup. That finds repairs, which an upload does not notice.
-	Store fs.FS
-	// Progress receives the bytes fetched, and their total.
-	Progress func(done, total int64)
-}
-
-// Verified is the result of [Backup.Verify].
-type Verified struct {
-	Objects int
-	Bytes   int64
-	// Problems names each changed or missing object. Warnings do not affect a restore.
-	Problems, Warnings []string
-	// Unchecked names each object that could not be read, as without the right, the key or a thaw. It may well be sound.
-	Unchecked []string
-}
-
-// Verify fetches and checks every object. It also finds each missing one that another reveals; docs/tools/backup.md has
-// the limits. An error means that it could not check everything, or that the bucket has no backup. The result is then
-// nil, or has what was found nevertheless.
-func (b *Backup) Verify(ctx context.Context, o *VerifyOptions) (*Verified, error) {
+// Verify is [history.Listing.Verify]. The result is nil if the bucket cannot be listed.
+func (b *Backup) Verify(ctx context.Context, o history.VerifyOptions) (*history.Verified, error) {
 	l, err := b.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	res, err := l.Verify(ctx, history.VerifyOptions(*cmp.Or(o, &VerifyOptions{})))
-	return (*Verified)(res), err
+	return l.Verify(ctx, o)
 }
 
-// PruneOptions configure [Backup.Prune]. The zero value, and nil, work.
-type PruneOptions struct {
-	// DryRun only reports what would be deleted.
-	DryRun bool
-	// History names the history in use. The others go once their ends have MaxAge, except that of the latest upload.
-	// By default each keeps its last moment, because its store may only be idle, and Prune fails with [ErrAmbiguous]
-	// if a restore would.
-	History string
-}
-
-// Pruned is the result of [Backup.Prune].
-type Pruned struct {
-	Deleted []string // names of objects
-	Bytes   int64
-	// Others has the ids of the further histories that stay.
-	Others []string
-	// Warnings reports a deletion that the bucket has refused. Prune has stopped there.
-	Warnings []string
-}
-
-// Prune deletes the objects that are older than [Options].MaxAge, unless a restore to a later moment needs them. It needs
-// the whole log that the store had then. Prune also deletes tail packs that a full pack covers, and thins out states
-// to one an hour after a day. It is safe beside an upload, and may be interrupted. It deletes nothing if it
-// lacks a key, or cannot read an object that it must look at.
-func (b *Backup) Prune(ctx context.Context, o *PruneOptions) (*Pruned, error) {
+// Prune is [history.Listing.Prune] at the present time.
+func (b *Backup) Prune(ctx context.Context, maxAge time.Duration, o history.PruneOptions) (*history.Pruned, error) {
 	l, err := b.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	res, err := l.Prune(ctx, time.Now(), b.opts.MaxAge, history.PruneOptions(*cmp.Or(o, &PruneOptions{})))
-	return (*Pruned)(res), err
+	return l.Prune(ctx, time.Now(), maxAge, o)
 }
