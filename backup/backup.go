@@ -52,7 +52,6 @@ type Options struct {
 // Backup is the backup of one store in a bucket. Its methods may be called from many goroutines.
 type Backup struct {
 	plug
-	sourceHook
 	bucket   Bucket // with the quick tries of an uploader
 	given    Bucket
 	opts     Options
@@ -66,12 +65,11 @@ type plug = offsite.Hook
 // New returns the backup in a bucket. It makes no request.
 func New(to Bucket, o *Options) *Backup {
 	b := &Backup{bucket: bucket.Patient(to), given: to, opts: *cmp.Or(o, &Options{})}
-	b.plug = func(s offsite.Store, logger *slog.Logger) offsite.Uploader { return b.attach(s, logger) }
-	b.sourceHook = b.asSource
+	b.plug = offsite.NewHook(b.attach, b.asSource())
 	return b
 }
 
-func (b *Backup) attach(s offsite.Store, logger *slog.Logger) *upload.Uploader {
+func (b *Backup) attach(s offsite.Store, logger *slog.Logger) offsite.Uploader {
 	o := &b.opts
 	u := upload.New(s, upload.Options{
 		Bucket: b.bucket, Keys: (*pack.Keys)(o.Keys), Interval: o.Interval, NewHistory: o.NewHistory, Keep: o.Keep,

@@ -12,9 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// sourceHook gives the embedded field an unexported name.
-type sourceHook = offsite.SourceHook
-
 // asSource returns the backup as the start of an empty store sees it.
 func (b *Backup) asSource() *offsite.Source {
 	keys := (*pack.Keys)(b.opts.Keys)

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
-func ExampleSummary() {
+func Example_summary() {
 	var s finding.Summary // add the findings of Dir.Check
 	s.Add(finding.Finding{Kind: finding.QueueBehind, Severity: finding.Warning})
 	s.Add(finding.Finding{Kind: finding.WrongUnit, Severity: finding.Error})

@@ -87,7 +87,7 @@ func FuzzOpenArchive(f *testing.F) {
 	})
 }
 
-func ExampleOpenArchive() {
+func Example_openArchive() {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	if err := w.AddFS(exampleStore().MapFS); err != nil {

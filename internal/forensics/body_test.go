@@ -93,7 +93,7 @@ func FuzzPlainBody(f *testing.F) {
 	})
 }
 
-func ExamplePlainBody() {
+func Example_plainBody() {
 	r := commitlog.Record{Body: []byte("as it is")}
 	body, err := read.PlainBody(&r)
 	fmt.Println(string(body), err)
@@ -103,7 +103,7 @@ func ExamplePlainBody() {
 	// redacted: 8 bytes, xxh64 09f1beee1d2f9d30
 }
 
-func ExampleWithPlainBody() {
+func Example_withPlainBody() {
 	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("T"), Body: []byte("secret")}
 	b := read.WithPlainBody(&r, read.RedactedBody(r.Body))
 	redacted, err := commitlog.Decode(b)

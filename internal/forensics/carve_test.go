@@ -121,7 +121,7 @@ func FuzzCarve(f *testing.F) {
 	})
 }
 
-func ExampleCarve() {
+func Example_carve() {
 	image := append([]byte("what a disk holds"), records(4096, 1)...)
 	for r, err := range carve.Records(context.Background(), "disk.img", bytes.NewReader(image), int64(len(image)), carve.Options{}) {
 		fmt.Println(r.Offset, r.PhysicalOffset, string(r.Body), err)

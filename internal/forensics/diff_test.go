@@ -116,7 +116,7 @@ func TestDiffComparesConfigAndCheckpoint(t *testing.T) {
 	require.EqualValues(t, 2, r.Findings)
 }
 
-func ExampleDiff() {
+func Example_diff() {
 	r, err := diff.Run(context.Background(), mustOpen(exampleStore()), mustOpen(exampleStore()), diff.Options{}, func(finding.Finding) {})
 	if err != nil {
 		fmt.Println(err)

@@ -74,7 +74,7 @@ func Example_recordAt() {
 }
 
 func Example_byKey() {
-	for r, err := range finder.ByKey(context.Background(), mustOpen(exampleStore()), "TopicA", "order-1", func(finding.Finding) {}) {
+	for r, err := range finder.InLog(context.Background(), mustOpen(exampleStore()), finder.Filter{Topic: "TopicA", Key: "order-1"}, finder.Options{}, func(finding.Finding) {}) {
 		fmt.Println(r.PhysicalOffset, err)
 	}
 	// Output: 4096 <nil>
@@ -82,7 +82,7 @@ func Example_byKey() {
 
 func Example_byID() {
 	d := mustOpen(exampleStore())
-	for r, err := range finder.ByID(context.Background(), d, "0A00000100002A9F0000000000001000", "", func(finding.Finding) {}) {
+	for r, err := range finder.InLog(context.Background(), d, finder.Filter{ID: "0A00000100002A9F0000000000001000"}, finder.Options{}, func(finding.Finding) {}) {
 		fmt.Println(string(r.Body), err)
 	}
 	// Output: hello <nil>

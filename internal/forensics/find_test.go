@@ -61,7 +61,7 @@ func TestEveryRecordIsFoundByItsPlace(t *testing.T) {
 	}
 }
 
-func ExampleDir_Find() {
+func Example_find() {
 	looked := &finder.Looked{}
 	for r, err := range finder.InLog(context.Background(), mustOpen(exampleStore()), finder.Filter{Topic: "TopicA", Key: "order-1"}, finder.Options{Looked: looked}, func(finding.Finding) {}) {
 		fmt.Println(r.PhysicalOffset, err)
@@ -72,14 +72,14 @@ func ExampleDir_Find() {
 	// searched 1 index files
 }
 
-func ExampleDir_ByPlace() {
+func Example_byPlace() {
 	for r, err := range finder.ByPlace(context.Background(), mustOpen(exampleStore()), "TopicA", 0, 0, finder.Options{}, func(finding.Finding) {}) {
 		fmt.Println(r.PhysicalOffset, err)
 	}
 	// Output: 0 <nil>
 }
 
-func ExampleDir_FromTime() {
+func Example_fromTime() {
 	for r, err := range finder.FromTime(context.Background(), mustOpen(exampleStore()), 1700000000100, finder.Filter{}, func(finding.Finding) {}) {
 		fmt.Println(r.PhysicalOffset, err)
 	}
@@ -88,7 +88,7 @@ func ExampleDir_FromTime() {
 	// 4096 <nil>
 }
 
-func ExampleDir_UnitAt() {
+func Example_unitAt() {
 	u, ok, err := mustOpen(exampleStore()).UnitAt("TopicA", 0, 1)
 	fmt.Println(u.PhysicalOffset, u.Size, ok, err)
 	// Output: 101 101 true <nil>

@@ -74,7 +74,7 @@ func readAll(t *testing.T, s tree) {
 			require.NoError(t, r.CheckBody())
 			require.Equal(t, int(r.Size), r.EncodedSize())
 		}
-		for _, err := range finder.ByID(t.Context(), d, r.ID(), "", c.add) {
+		for _, err := range finder.InLog(t.Context(), d, finder.Filter{ID: r.ID()}, finder.Options{}, c.add) {
 			require.NoError(t, err)
 		}
 	}
@@ -90,7 +90,7 @@ func readAll(t *testing.T, s tree) {
 			require.NoError(t, err)
 		}
 	}
-	for r, err := range finder.ByKey(t.Context(), d, "TopicA", "Aa", c.add) {
+	for r, err := range finder.InLog(t.Context(), d, finder.Filter{Topic: "TopicA", Key: "Aa"}, finder.Options{}, c.add) {
 		require.NoError(t, err)
 		require.Equal(t, "TopicA", string(r.Topic))
 	}

@@ -57,7 +57,7 @@ func compareKeys(t *testing.T, d *read.Dir, want *golden.Expected) {
 		}
 		var got []int64
 		c := &collector{}
-		for r, err := range finder.ByKey(t.Context(), d, q.Topic, q.Key, c.add) {
+		for r, err := range finder.InLog(t.Context(), d, finder.Filter{Topic: q.Topic, Key: q.Key}, finder.Options{}, c.add) {
 			require.NoError(t, err)
 			got = append(got, r.PhysicalOffset)
 		}

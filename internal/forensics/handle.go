@@ -1,7 +1,7 @@
 // Package forensics is the folder of the packages that read a store directory without changing it. They identify the store, list its
 // content, find damage and explain why a message did not arrive. The reading verbs of storectl call them, and so does package inspect.
 //
-// Package read opens a directory. Each other job is a function of that result, such as check.Run or find.ByKey. The readers take
+// Package read opens a directory. Each other job is a function of that result, such as check.Run or find.InLog. The readers take
 // no lock, and share only the codecs with the engine. So they read DLedger, RocksDB and damaged stores, and check the engine independently.
 //
 // Damage is reported as a finding, and reading continues after it. An error from an iterator means that something could not be

@@ -47,7 +47,7 @@ func find(t *testing.T, s tree, key string) ([]int64, *collector) {
 	require.NoError(t, err)
 	c := &collector{}
 	var got []int64
-	for r, err := range finder.ByKey(t.Context(), d, "TopicA", key, c.add) {
+	for r, err := range finder.InLog(t.Context(), d, finder.Filter{Topic: "TopicA", Key: key}, finder.Options{}, c.add) {
 		require.NoError(t, err)
 		got = append(got, r.PhysicalOffset)
 	}
@@ -170,7 +170,7 @@ func TestByIDTakesTheIDsOfBrokersAndOfClients(t *testing.T) {
 	require.NoError(t, err)
 	for id, want := range map[string]int{"0A00000100002A9F0000000000000000": 1, unique: 1, "0A00000100002A9F0000000000000001": 0, "0A00000200002A9F0000000000000000": 0} {
 		n := 0
-		for _, err := range finder.ByID(t.Context(), d, id, "", func(finding.Finding) {}) {
+		for _, err := range finder.InLog(t.Context(), d, finder.Filter{ID: id}, finder.Options{}, func(finding.Finding) {}) {
 			require.NoError(t, err)
 			n++
 		}

@@ -50,7 +50,7 @@ func TestEveryModeReadsAsTheRealBrokerReadsIt(t *testing.T) {
 				require.NoError(t, err)
 				record := want.Raw.CommitLog.Records[n]
 				require.Equal(t, record.RecordMD5, fmt.Sprintf("%x", md5.Sum(r.AppendTo(nil))))
-				require.Equal(t, record.PhysicalOffset, onlyRecord(t, finder.ByID(t.Context(), d, record.MsgID, "", fail)))
+				require.Equal(t, record.PhysicalOffset, onlyRecord(t, finder.InLog(t.Context(), d, finder.Filter{ID: record.MsgID}, finder.Options{}, fail)))
 				why, err := reasons.Run(t.Context(), d, reasons.Request{ID: record.MsgID}, fail)
 				require.NoError(t, err)
 				place := fmt.Sprintf(` at %d\b`, record.PhysicalOffset)

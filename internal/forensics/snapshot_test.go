@@ -127,7 +127,7 @@ func TestASnapshotCopiesAMissedUnitAgain(t *testing.T) {
 	}
 }
 
-func ExampleDir_Snapshot() {
+func Example_snapshot() {
 	s := exampleStore()
 	m := &memTarget{} // a directory: see storectl snapshot
 	got, err := backup.Run(context.Background(), mustOpen(s), m, func(finding.Finding) {})

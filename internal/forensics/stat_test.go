@@ -61,7 +61,7 @@ func TestStatSaysWhereTheBytesOfADamagedLogAre(t *testing.T) {
 	}, got.Log)
 }
 
-func ExampleDir_Stat() {
+func Example_stat() {
 	s, err := stat.Run(context.Background(), mustOpen(exampleStore()), stat.Options{}, func(finding.Finding) {})
 	if err != nil {
 		fmt.Println(err)

@@ -85,7 +85,7 @@ func TestTailBeginsAfterTheLastRecord(t *testing.T) {
 	require.Equal(t, []int64{3 * recordSize}, got)
 }
 
-func ExampleDir_Tail() {
+func Example_tail() {
 	once := read.TailOptions{Wait: func(context.Context) error { return context.Canceled }} // without one it goes on for ever
 	for r, err := range mustOpen(exampleStore()).Tail(context.Background(), once, func(finding.Finding) {}) {
 		if err != nil {

@@ -50,7 +50,7 @@ func TestTraceJoinsTheRecordsAndTheTraceTopic(t *testing.T) {
 	require.Empty(t, none)
 }
 
-func ExampleDir_Trace() {
+func Example_trace() {
 	events, err := reasons.Trace(context.Background(), mustOpen(exampleStore()), "0A00000100002A9F0000000000001000", reasons.TraceOptions{}, func(finding.Finding) {})
 	for _, e := range events {
 		fmt.Println(e.What, e.Text, err)

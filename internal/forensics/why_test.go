@@ -105,7 +105,7 @@ func TestWhySaysSomethingOfEveryRecord(t *testing.T) {
 	}
 }
 
-func ExampleDir_Why() {
+func Example_why() {
 	w, err := reasons.Run(context.Background(), mustOpen(exampleStore()), reasons.Request{ID: "0A00000100002A9F0000000000001000"}, func(finding.Finding) {})
 	if err != nil {
 		fmt.Println(err)

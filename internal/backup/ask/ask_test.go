@@ -86,7 +86,7 @@ func open(tb testing.TB, b *buckettest.Bucket) *read.Dir {
 	tb.Helper()
 	listing, err := history.List(tb.Context(), b, nil)
 	require.NoError(tb, err)
-	h, err := listing.Choose(tb.Context(), "")
+	h, err := listing.ChooseAt(tb.Context(), "", history.Latest)
 	require.NoError(tb, err)
 	log, err := ask.Open(tb.Context(), h)
 	require.NoError(tb, err)

@@ -8,7 +8,7 @@ import (
 
 // History is one course that a log has taken. A cut, or a restored store that uploads again, starts another.
 type History struct {
-	// ID names the end of the history. It changes as that grows, but [Listing.Choose] accepts earlier ids.
+	// ID names the end of the history. It changes as that grows, but [Listing.ChooseAt] accepts earlier ids.
 	ID string
 	// Packs ascend and do not overlap. Only the history of an empty store has none.
 	Packs []Pack

@@ -23,12 +23,8 @@ const idFormat = "%d-%016x"
 // Histories links the packs, and returns the history with the newest state first. It fetches each pack in which another ends.
 func (l *Listing) Histories(ctx context.Context) ([]*History, error) { return l.link(ctx, allTimes) }
 
-// Choose returns the history with an id. For "" it returns the newest, if the others ended before that began.
+// choose returns the history with an id. For "" it returns the newest, if the others ended before that began.
 // If there is none, the error matches fs.ErrNotExist.
-func (l *Listing) Choose(ctx context.Context, id string) (*History, error) {
-	return l.ChooseAt(ctx, id, Latest)
-}
-
 func choose(ctx context.Context, all []*History, id string) (_ *History, err error) {
 	if len(all) == 0 {
 		return nil, errNoBackup

@@ -11,7 +11,7 @@ import (
 // Latest is the time of a caller that wants the newest moment.
 const Latest = math.MaxInt64
 
-// ChooseAt is [Listing.Choose], but for "" it returns the history that was live at a time in ms.
+// ChooseAt is [Listing.ChooseAt], but for "" it returns the history that was live at a time in ms.
 func (l *Listing) ChooseAt(ctx context.Context, id string, time int64) (*History, error) {
 	if id != "" {
 		all, err := l.Histories(ctx)

@@ -20,6 +20,14 @@ type Writer struct {
 	Since, Until int64 // the times of its first and its last state, in ms
 }
 
+// String returns the place and the start of the identity. The uploads of v0.4.0 have neither.
+func (w Writer) String() string {
+	if w.Store == "" {
+		return "unknown"
+	}
+	return w.Author.String()
+}
+
 // Writers returns the last writers of a history, the newest first. It fetches two states, and bisects only if their stores differ.
 // So it may miss a store that has written between two states of one other store.
 func (h *History) Writers(ctx context.Context) ([]Writer, error) {

@@ -116,9 +116,9 @@ func TestAfterLifecycleRulesARestoreNamesTheRangesThatWork(t *testing.T) {
 			s := s.without(name)
 			require.Len(t, s.histories(), 1)
 			for _, r := range s.histories()[0].Ranges {
-				at := backup.Point{Until: r.Until}
+				at := backup.Point{Until: time.UnixMilli(r.Time)}
 				if r.Partial {
-					at.Since = r.Since
+					at.Since = time.UnixMilli(r.Oldest)
 				}
 				require.Equal(t, r.To, s.restore(at).result.LogEnd, "without %s: %+v", name, r)
 			}
@@ -166,7 +166,12 @@ func TestOverAThousandUnsortedPacksMakeOneHistory(t *testing.T) {
 	all, err := backups.New(b, nil).Histories(t.Context())
 	require.NoError(t, err)
 	require.Len(t, all, 1)
-	require.Equal(t, 1500, all[0].Packs)
+	require.Len(t, all[0].Ranges, 1)
+	listing, err := history.List(t.Context(), b, nil)
+	require.NoError(t, err)
+	h, err := listing.ChooseAt(t.Context(), all[0].ID, history.Latest)
+	require.NoError(t, err)
+	require.Len(t, h.Packs, 1500)
 	require.Empty(t, all[0].Gaps)
 }
 

@@ -99,10 +99,10 @@ func TestTheWritersOfAHistoryCostFewFetches(t *testing.T) {
 	}
 	all, err := backups.New(b, nil).Histories(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []backups.Writer{
-		{Store: "B", Place: "host of B", Since: time.UnixMilli(401), Until: time.UnixMilli(402)},
-		{Store: "A", Place: "host of A", Since: time.UnixMilli(101), Until: time.UnixMilli(400)},
-		{Since: time.UnixMilli(1), Until: time.UnixMilli(100)},
+	require.Equal(t, []history.Writer{
+		{Store: "B", Place: "host of B", Since: 401, Until: 402},
+		{Store: "A", Place: "host of A", Since: 101, Until: 400},
+		{Since: 1, Until: 100},
 	}, all[0].Writers)
 	require.Less(t, b.Counts().Gets, 25)
 }

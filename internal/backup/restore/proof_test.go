@@ -180,8 +180,8 @@ func TestALostNewerKeyBlocksOnlyTheLaterMoments(t *testing.T) {
 				require.Equal(t, long[:12], old.restore(backup.Point{Until: before}).letters())
 				h := old.histories()[0]
 				require.Empty(t, h.Gaps)
-				require.WithinDuration(t, before, h.Ranges[0].Until, time.Second/2)
-				require.WithinDuration(t, after, h.Locked[0].Until, time.Second/2)
+				require.WithinDuration(t, before, time.UnixMilli(h.Ranges[0].Time), time.Second/2)
+				require.WithinDuration(t, after, time.UnixMilli(h.Locked[0].Time), time.Second/2)
 				require.NotEmpty(t, old.requireUnchecked(pack.ErrKey))
 				for _, at := range []backup.Point{{}, {Until: after}, {History: h.ID}, {Since: before}} {
 					require.ErrorIs(t, old.refusal(at), pack.ErrKey)

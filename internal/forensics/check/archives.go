@@ -23,11 +23,10 @@ import (
 func (c *checker) checkArchives(ctx context.Context, spans map[names.Queue]queueSpan) error {
 	store := AuditStore(ctx, c.dir)
 	defer store.Close()
-	report := func(f audit.Finding) {
-		if c.queues.inMergedLog(f.File) {
-			return
+	report := func(f finding.Finding) {
+		if !c.queues.inMergedLog(f.File) {
+			c.out.report(f)
 		}
-		c.out.report(finding.Finding{Kind: finding.Kind(f.Kind), Severity: finding.Severity(f.Severity), File: f.File, Offset: f.Offset, Text: f.Text})
 	}
 	compacted, err := audit.Compaction(ctx, store, report)
 	uploaded, tieredErr := audit.Tiered(ctx, store, tiered.Options{Dir: c.dir.TieredDir}, report)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
-	"github.com/rocketstore/rocketstore/internal/tool/audit"
 )
 
 // unknownLosses returns the reasons why more messages may be destroyed than the check has counted.
@@ -53,5 +52,5 @@ var (
 
 	damagedIndex = []finding.Kind{finding.BadIndex, finding.WrongEntry, finding.WrongHeader}
 
-	damagedArchive = []finding.Kind{audit.BadRecord, audit.BadLogFile, audit.LostEarlier, audit.BadLayout, audit.BadTieredRecord, audit.BadTieredFile}
+	damagedArchive = []finding.Kind{finding.BadCompactedRecord, finding.BadCompactionLog, finding.LostEarlier, finding.BadCompactionLayout, finding.BadTieredRecord, finding.BadTieredFile}
 )

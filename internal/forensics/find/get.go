@@ -12,21 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 )
 
-// ByKey yields the records of a topic that have a key, either in KEYS or as the unique key. It uses the index and
-// filters out hash collisions. If the index has no hit, it scans the whole log. Records come in log order, and
-// damage is reported.
-//
-// An error means that something could not be read. The caller may continue.
-func ByKey(ctx context.Context, d *read.Dir, topic, key string, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
-	return InLog(ctx, d, Filter{Topic: topic, Key: key}, Options{}, report)
-}
-
-// ByID yields the record with an offset message id, or the records with a unique key (UNIQ_KEY). An empty topic
-// means any topic. It searches like [ByKey].
-func ByID(ctx context.Context, d *read.Dir, id, topic string, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
-	return InLog(ctx, d, Filter{Topic: topic, ID: id}, Options{}, report)
-}
-
 // ByPlace yields the record at a queue offset. If the unit is missing or wrong, it scans the log as far as o allows.
 func ByPlace(ctx context.Context, d *read.Dir, topic string, queueID int32, queueOffset int64, o Options, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
 	return func(yield func(read.LogRecord, error) bool) {

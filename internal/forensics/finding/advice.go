@@ -9,7 +9,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
-	"github.com/rocketstore/rocketstore/internal/tool/audit"
 )
 
 // Advice returns what a finding means and what to do, with the paths of a store. It considers the file and, for a finding of a
@@ -207,24 +206,24 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	BadCatalogRecord: byHand("removed messages may be served again, and values may be out of date", "if a later release wrote the store, use that release; otherwise repeat the removals and set the values again"),
 	BadCatalogFile:   byHand("the store may refuse to open, and values whose records have expired may be lost", "stop the store and restore the file from a backup, or remove it; then look at the result with the verb values"),
 
-	audit.BadRecord:       by("consumers of the compacted topic cannot read that message", remedy.RepairCompaction),
-	audit.BadUnits:        by("RocketMQ misses messages of the compacted topic, or refuses to start", remedy.RepairCompaction),
-	audit.BadLogFile:      by("keys of the compacted topic have an older value or none", remedy.RepairCompaction),
-	audit.NotCopied:       by("RocketMQ does not serve these messages, and they go when the commit log expires", remedy.RepairCompaction),
-	audit.Differs:         by("consumers of the compacted topic get a wrong message there", remedy.RepairCompaction),
-	audit.BadPositions:    by("the next round does more work; no message is lost", remedy.RepairCompaction),
-	audit.UnfinishedRound: by("rocketstore completes or undoes the round when it opens the store; RocketMQ may refuse to start", remedy.Recover),
-	audit.LostEarlier:     byHand("keys of the compacted topic have an older value or none", "do what the finding says"),
-	audit.BadLayout:       byHand("the compacted queue cannot be read", "stop the broker, and do what the finding says"),
-	audit.Ahead: byHand("rocketstore continues after the archive; RocketMQ uses these queue offsets again, and does not archive the new messages",
+	BadCompactedRecord:  by("consumers of the compacted topic cannot read that message", remedy.RepairCompaction),
+	BadCompactedUnits:   by("RocketMQ misses messages of the compacted topic, or refuses to start", remedy.RepairCompaction),
+	BadCompactionLog:    by("keys of the compacted topic have an older value or none", remedy.RepairCompaction),
+	NotCopied:           by("RocketMQ does not serve these messages, and they go when the commit log expires", remedy.RepairCompaction),
+	CompactionDiffers:   by("consumers of the compacted topic get a wrong message there", remedy.RepairCompaction),
+	BadPositions:        by("the next round does more work; no message is lost", remedy.RepairCompaction),
+	UnfinishedRound:     by("rocketstore completes or undoes the round when it opens the store; RocketMQ may refuse to start", remedy.Recover),
+	LostEarlier:         byHand("keys of the compacted topic have an older value or none", "do what the finding says"),
+	BadCompactionLayout: byHand("the compacted queue cannot be read", "stop the broker, and do what the finding says"),
+	ArchiveAhead: byHand("rocketstore continues after the archive; RocketMQ uses these queue offsets again, and does not archive the new messages",
 		"before RocketMQ runs on the store, add one message to the queue with the verb put, with a key if the topic is compacted"),
-	audit.BadTieredRecord:  byHand("nobody can read that message once the commit log has lost it", restoreTiered+"move the groups that stop there past it"),
-	audit.BadTieredFile:    byHand("nobody can read those messages once the commit log has lost them", restoreTiered+"move the groups that stop there past the gap"),
-	audit.BadTieredUnits:   byHand("RocketMQ misses these messages; rocketstore finds them without their units", restoreTiered+"serve the store with rocketstore"),
-	audit.BadTieredIndex:   byHand("queries by key may miss older messages", restoreTiered+"search with the verb cat"),
-	audit.BadMetadata:      byHand("RocketMQ reads only what the metadata lists; rocketstore reads the files", "for RocketMQ, restore "+tiered.MetadataFile+" and tiered storage from one backup; for rocketstore, nothing"),
-	audit.UnfinishedUpload: byHand("the commit log should still have these messages", "if the file was copied incompletely, copy it again; otherwise nothing"),
-	audit.TieredLeftOver:   byHand("nobody gets messages from these files", "move them out of tiered storage; if their topic should exist, restore "+tiered.MetadataFile+" instead"),
-	audit.LeftOver: byHand("nobody gets these messages; if RocketMQ creates the topic again, it serves them and drops new ones",
+	BadTieredRecord:  byHand("nobody can read that message once the commit log has lost it", restoreTiered+"move the groups that stop there past it"),
+	BadTieredFile:    byHand("nobody can read those messages once the commit log has lost them", restoreTiered+"move the groups that stop there past the gap"),
+	BadTieredUnits:   byHand("RocketMQ misses these messages; rocketstore finds them without their units", restoreTiered+"serve the store with rocketstore"),
+	BadTieredIndex:   byHand("queries by key may miss older messages", restoreTiered+"search with the verb cat"),
+	BadMetadata:      byHand("RocketMQ reads only what the metadata lists; rocketstore reads the files", "for RocketMQ, restore "+tiered.MetadataFile+" and tiered storage from one backup; for rocketstore, nothing"),
+	UnfinishedUpload: byHand("the commit log should still have these messages", "if the file was copied incompletely, copy it again; otherwise nothing"),
+	TieredLeftOver:   byHand("nobody gets messages from these files", "move them out of tiered storage; if their topic should exist, restore "+tiered.MetadataFile+" instead"),
+	CompactionLeftOver: byHand("nobody gets these messages; if RocketMQ creates the topic again, it serves them and drops new ones",
 		"if the topic was deleted, stop the broker and move the topic's folders out of compaction/*/; otherwise restore config/topics.json"),
 }

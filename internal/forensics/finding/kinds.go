@@ -126,5 +126,27 @@ const (
 	Uncommitted Kind = "uncommitted entries"
 )
 
+// The kinds of findings about compaction logs and tiered storage.
+const (
+	BadCompactedRecord  Kind = "damaged record in a compaction log"
+	BadCompactedUnits   Kind = "damaged queue file of a compaction log"
+	BadCompactionLog    Kind = "compaction log file missing or incomplete"
+	BadCompactionLayout Kind = "compaction log unusable"
+	UnfinishedRound     Kind = "unfinished compaction round"
+	BadPositions        Kind = "damaged compaction position"
+	NotCopied           Kind = "messages missing from the compaction log"
+	CompactionDiffers   Kind = "compaction log contradicts the commit log"
+	ArchiveAhead        Kind = "archive beyond the end of its queue"
+	LostEarlier         Kind = "compaction files lost earlier"
+	CompactionLeftOver  Kind = "left-over compaction log"
+	BadTieredRecord     Kind = "damaged record in tiered storage"
+	BadTieredFile       Kind = "tiered file missing or incomplete"
+	BadTieredUnits      Kind = "damaged queue file in tiered storage"
+	BadTieredIndex      Kind = "damaged index of tiered storage"
+	BadMetadata         Kind = "tiered metadata contradicts the files"
+	UnfinishedUpload    Kind = "unfinished upload"
+	TieredLeftOver      Kind = "left-over files in tiered storage"
+)
+
 // LostEnd is the kind of finding for a log that was once longer. Opening uses the same name.
 const LostEnd Kind = kinds.Missing

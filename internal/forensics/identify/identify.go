@@ -136,17 +136,6 @@ func (s *survey) report(f finding.Finding) {
 	}
 }
 
-// handleError records a read error as a finding. It returns only the error of ctx.
-func (s *survey) handleError(ctx context.Context, where string, err error) error {
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	for _, f := range finding.OfReadError(where, err) {
-		s.report(f)
-	}
-	return nil
-}
-
 // queue returns the summary of a queue, creating it if needed.
 func (s *survey) queue(topic []byte, id int32) *QueueSummary {
 	ids := s.queues[string(topic)]
@@ -177,7 +166,7 @@ func (s *survey) sort() {
 func (s *survey) log(ctx context.Context) error {
 	segs, _, err := s.dir.Segments(finding.Ignore)
 	if err != nil {
-		return s.handleError(ctx, derive.CommitLogDir, err)
+		return finding.Tolerate(ctx, derive.CommitLogDir, err, s.report)
 	}
 	l := &s.id.CommitLog
 	l.Files = len(segs)
@@ -193,16 +182,10 @@ func (s *survey) log(ctx context.Context) error {
 		}
 		s.report(f)
 	}
-	for r, err := range s.dir.Log(ctx, read.LogRange{}, report) {
-		if err != nil {
-			if err := s.handleError(ctx, derive.CommitLogDir, err); err != nil {
-				return err
-			}
-			continue
-		}
+	for r := range finding.Readable(ctx, derive.CommitLogDir, s.dir.Log(ctx, read.LogRange{}, report), s.report) {
 		s.record(&r)
 	}
-	return nil
+	return ctx.Err()
 }
 
 func (s *survey) record(r *read.LogRecord) {
@@ -222,23 +205,12 @@ func (s *survey) record(r *read.LogRecord) {
 
 // units reads the queues.
 func (s *survey) units(ctx context.Context) error {
-	for u, err := range s.dir.Queues(ctx, read.QueueFilter{}, s.report) {
-		if err != nil {
-			if err := s.handleError(ctx, derive.QueueDir, err); err != nil {
-				return err
-			}
-			continue
-		}
+	for u := range finding.Readable(ctx, derive.QueueDir, s.dir.Queues(ctx, read.QueueFilter{}, s.report), s.report) {
 		s.unit(&u)
 	}
-	for _, err := range s.dir.Extensions(ctx, read.QueueFilter{}, s.report) {
-		if err != nil {
-			if err := s.handleError(ctx, derive.ExtensionDir, err); err != nil {
-				return err
-			}
-		}
+	for range finding.Readable(ctx, derive.ExtensionDir, s.dir.Extensions(ctx, read.QueueFilter{}, s.report), s.report) { //nolint:revive // only the findings count
 	}
-	return nil
+	return ctx.Err()
 }
 
 func (s *survey) unit(u *read.QueueUnit) {
@@ -270,22 +242,13 @@ func (s *survey) removals(ctx context.Context) error {
 			}
 		}
 	}
-	if err != nil {
-		return s.handleError(ctx, derive.CommitLogDir, err)
-	}
-	return nil
+	return finding.Tolerate(ctx, derive.CommitLogDir, err, s.report)
 }
 
 // index reads the headers of the index files.
 func (s *survey) index(ctx context.Context) error {
 	x := &s.id.Index
-	for f, err := range indexfile.All(ctx, s.dir.Tree, s.report) {
-		if err != nil {
-			if err := s.handleError(ctx, derive.IndexDir, err); err != nil {
-				return err
-			}
-			continue
-		}
+	for f := range finding.Readable(ctx, derive.IndexDir, indexfile.All(ctx, s.dir.Tree, s.report), s.report) {
 		x.Files++
 		x.Bytes += f.Size
 		if n := int64(f.Keys()); n > 0 {
@@ -294,7 +257,7 @@ func (s *survey) index(ctx context.Context) error {
 			x.LastStoreTime = f.EndTimestamp
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
 // transactions reads the state table and the redo log.
@@ -304,28 +267,16 @@ func (s *survey) transactions(ctx context.Context) error {
 	}
 	t := &TransactionSummary{}
 	s.id.Transactions = t
-	for r, err := range transactions.StateTable(ctx, s.dir, s.report) {
-		if err != nil {
-			if err := s.handleError(ctx, derive.TransactionDir, err); err != nil {
-				return err
-			}
-			continue
-		}
+	for r := range finding.Readable(ctx, derive.TransactionDir, transactions.StateTable(ctx, s.dir, s.report), s.report) {
 		t.Records++
 		if r.State == txstate.Prepared {
 			t.Prepared++
 		}
 	}
-	for _, err := range transactions.RedoLog(ctx, s.dir, s.report) {
-		if err != nil {
-			if err := s.handleError(ctx, derive.TransactionDir, err); err != nil {
-				return err
-			}
-			continue
-		}
+	for range finding.Readable(ctx, derive.TransactionDir, transactions.RedoLog(ctx, s.dir, s.report), s.report) {
 		t.RedoUnits++
 	}
-	return nil
+	return ctx.Err()
 }
 
 // line sets the line that wrote the store.
@@ -333,11 +284,8 @@ func (s *survey) line(ctx context.Context) error {
 	id, err := s.dir.Line()
 	if err != nil {
 		id = &derive.Identity{Line: dialect.V49().Name, Why: "the evidence could not be read"}
-		if err := s.handleError(ctx, ".", err); err != nil {
-			return err
-		}
 	}
 	s.id.Dialect, s.id.Why = id.Line, id.Why
 	s.id.Line = read.LineName(s.id.Dialect)
-	return nil
+	return finding.Tolerate(ctx, ".", err, s.report)
 }

@@ -45,7 +45,7 @@ func (s *survey) isUnused(name string) bool {
 func (s *survey) config(ctx context.Context) error {
 	entries, err := s.dir.List(derive.ConfigDir)
 	if err != nil {
-		return s.handleError(ctx, derive.ConfigDir, err)
+		return finding.Tolerate(ctx, derive.ConfigDir, err, s.report)
 	}
 	for _, e := range entries {
 		if f := layout.Of(path.Join(layout.Config, e.Name)); f.What != "" && path.Base(f.Name) == e.Name { // not its siblings
@@ -71,7 +71,7 @@ func (s *survey) checkpoint(ctx context.Context) error {
 	}
 	c, damaged, err := recovery.ReadCheckpoint(s.dir.Mapped())
 	if err != nil {
-		return s.handleError(ctx, derive.CheckpointFile, err)
+		return finding.Tolerate(ctx, derive.CheckpointFile, err, s.report)
 	}
 	if find, ok := finding.OfCorruption(damaged, finding.BadFile); ok {
 		s.report(find)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/dledger"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -124,11 +123,6 @@ func (d *Dir) WithFS(fsys fs.FS) *Dir {
 	other := *d
 	other.FS = fsys
 	return &other
-}
-
-// Compaction opens the compaction logs for reading, as they are now. A store without any has no queues there.
-func (d *Dir) Compaction() (*compactlog.Dir, error) {
-	return compactlog.Open(d.Mapped(), compactlog.Options{ReadOnly: true})
 }
 
 // Tiered opens tiered storage as it is now, inside the store or in TieredDir. It returns nil for a store without any, and an

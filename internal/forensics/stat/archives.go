@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 )
@@ -47,13 +48,13 @@ func (s *counter) countArchives(ctx context.Context) (err error) {
 	}
 	for _, q := range set.Queues {
 		if find.AllowsQueue(&s.o.Filter, q.Topic, q.QueueID) {
-			if err := s.handleError(ctx, q.String(), s.countArchive(ctx, q, lags[q])); err != nil {
+			if err := finding.Tolerate(ctx, q.String(), s.countArchive(ctx, q, lags[q]), s.reportOnce); err != nil {
 				return err
 			}
 		}
 	}
 	out.IndexFiles, out.IndexBytes, err = set.IndexUse()
-	return s.handleError(ctx, tiered.IndexDir, err)
+	return finding.Tolerate(ctx, tiered.IndexDir, err, s.reportOnce)
 }
 
 func (s *counter) countArchive(ctx context.Context, q *archived.Queue, lags []*GroupLag) error {

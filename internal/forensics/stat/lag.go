@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -19,10 +20,10 @@ import (
 // computeLags compares the stored offsets of the groups with the queues.
 func (s *counter) computeLags(ctx context.Context) error {
 	offsets := &config.ConsumerOffsets{}
-	if err := s.handleError(ctx, offsets.File(), s.dir.LoadTable(offsets, s.report)); err != nil {
+	if err := finding.Tolerate(ctx, offsets.File(), s.dir.LoadTable(offsets, s.report), s.reportOnce); err != nil {
 		return err
 	}
-	if err := s.handleError(ctx, derive.CommitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets)); err != nil {
+	if err := finding.Tolerate(ctx, derive.CommitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets), s.reportOnce); err != nil {
 		return err
 	}
 	s.ends = s.dir.Outlook(ctx, offsets)
@@ -87,14 +88,14 @@ func (s *counter) computeLag(ctx context.Context, l *GroupLag) (_ backlog.Span, 
 	}
 	span := backlog.Span{ID: l.QueueID, First: min(floor, logged), End: logged}
 	l.End, l.Lag = s.ends.Next(l.Topic, l.QueueID, max(logged, queued), logged == 0), afterOffset(l, span)
-	return span, s.handleError(ctx, derive.QueueDir, err)
+	return span, finding.Tolerate(ctx, derive.QueueDir, err, s.reportOnce)
 }
 
 func afterOffset(l *GroupLag, q backlog.Span) int64 { return max(0, q.End-max(l.Offset, q.First)) }
 
 // countWork counts the open jobs, and adds the jobs and retries to the lags.
 func (s *counter) countWork(ctx context.Context) error {
-	return s.handleError(ctx, derive.QueueDir, timers.WithBacklog(ctx, s.dir, s.out.At, func(v *backlog.View) (err error) {
+	err := timers.WithBacklog(ctx, s.dir, s.out.At, func(v *backlog.View) (err error) {
 		for gq, j := range v.Jobs.Open() {
 			if !gq.IsUnread(j) && find.AllowsTopic(&s.o.Filter, gq.Topic) {
 				s.out.Jobs++
@@ -102,13 +103,14 @@ func (s *counter) countWork(ctx context.Context) error {
 		}
 		// An unreadable file or group must not keep the others from being counted.
 		for _, e := range v.Jobs.UnreadableFiles() {
-			err = cmp.Or(err, s.handleError(ctx, e.File, e.Err))
+			err = cmp.Or(err, finding.Tolerate(ctx, e.File, e.Err, s.reportOnce))
 		}
 		for k, g := range s.groups {
 			err = cmp.Or(err, s.addWork(ctx, v, k, g))
 		}
 		return cmp.Or(err, s.countDeadLetters(ctx, v))
-	}))
+	})
+	return finding.Tolerate(ctx, derive.QueueDir, err, s.reportOnce)
 }
 
 func (s *counter) addWork(ctx context.Context, v *backlog.View, k pops.Key, g groupRows) error {

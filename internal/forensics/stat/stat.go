@@ -53,11 +53,11 @@ func Run(ctx context.Context, d *read.Dir, o Options, report func(finding.Findin
 		},
 		topics: make(map[string]*topicShare), hours: make(map[int64]*Share), tags: make(map[string]*Share), seen: make(map[finding.Finding]bool),
 	}
-	if err := s.handleError(ctx, ".", unread); err != nil {
+	if err := finding.Tolerate(ctx, ".", unread, s.reportOnce); err != nil {
 		return nil, err
 	}
 	s.removals, unread = removal.ReadCatalog(ctx, d, report)
-	if err := s.handleError(ctx, derive.CommitLogDir, unread); err != nil {
+	if err := finding.Tolerate(ctx, derive.CommitLogDir, unread, s.reportOnce); err != nil {
 		return nil, err
 	}
 	if err := finding.RunSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags, s.countArchives, s.countWork); err != nil {
@@ -90,20 +90,15 @@ type counter struct {
 	keyed           int64 // messages counted in keys
 }
 
-// handleError reports each distinct read error once. It returns only the error of ctx.
-func (s *counter) handleError(ctx context.Context, where string, err error) error {
-	if err == nil || ctx.Err() != nil {
-		return ctx.Err()
+// reportOnce reports each distinct read error once.
+func (s *counter) reportOnce(f finding.Finding) {
+	if s.seen[f] {
+		return
 	}
-	for _, f := range finding.OfReadError(where, err) {
-		if !s.seen[f] {
-			if len(s.seen) < finding.MaxKept {
-				s.seen[f] = true
-			}
-			s.report(f)
-		}
+	if len(s.seen) < finding.MaxKept {
+		s.seen[f] = true
 	}
-	return nil
+	s.report(f)
 }
 
 type topicShare struct {
@@ -128,7 +123,7 @@ func (s *Share) add(r *read.LogRecord) {
 func (s *counter) countLog(ctx context.Context) error {
 	segs, _, err := s.dir.Segments(finding.Ignore)
 	if err != nil {
-		return s.handleError(ctx, derive.CommitLogDir, err)
+		return finding.Tolerate(ctx, derive.CommitLogDir, err, s.reportOnce)
 	}
 	use := &s.out.Log
 	use.Files = len(segs)
@@ -156,7 +151,7 @@ func (s *counter) countLog(ctx context.Context) error {
 			s.batch, err = s.batches.OfWalk(&r)
 		}
 		if err != nil {
-			if err := s.handleError(ctx, derive.CommitLogDir, err); err != nil {
+			if err := finding.Tolerate(ctx, derive.CommitLogDir, err, s.reportOnce); err != nil {
 				return err
 			}
 			continue
@@ -298,7 +293,7 @@ func (s *counter) countUnits(ctx context.Context) error {
 		return nil
 	}
 	queues, _, err := s.dir.QueueTree(derive.QueueDir, read.QueueFilter{}, s.report)
-	if err := s.handleError(ctx, derive.QueueDir, err); err != nil {
+	if err := finding.Tolerate(ctx, derive.QueueDir, err, s.reportOnce); err != nil {
 		return err
 	}
 	use := &s.out.Queues
@@ -310,12 +305,8 @@ func (s *counter) countUnits(ctx context.Context) error {
 		}
 	}
 	used := int64(0)
-	for u, err := range s.dir.Queues(ctx, read.QueueFilter{}, finding.Ignore) {
+	for u := range finding.Readable(ctx, derive.QueueDir, s.dir.Queues(ctx, read.QueueFilter{}, finding.Ignore), s.reportOnce) {
 		switch {
-		case err != nil:
-			if err := s.handleError(ctx, derive.QueueDir, err); err != nil {
-				return err
-			}
 		case u.Batch != nil:
 		case u.IsFiller():
 			use.Fillers++
@@ -333,7 +324,7 @@ func (s *counter) countUnits(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
 // countIndex reads the index files.
@@ -341,13 +332,7 @@ func (s *counter) countIndex(ctx context.Context) error {
 	if s.o.LogOnly {
 		return nil
 	}
-	for x, err := range indexfile.All(ctx, s.dir.Tree, s.report) {
-		if err != nil {
-			if err := s.handleError(ctx, derive.IndexDir, err); err != nil {
-				return err
-			}
-			continue
-		}
+	for x := range finding.Readable(ctx, derive.IndexDir, indexfile.All(ctx, s.dir.Tree, s.report), s.reportOnce) {
 		use := IndexUse{File: x.File, Slots: x.Shape.Slots, Room: max(x.Shape.Entries-1, 0), Keys: x.Keys()}
 		if use.Room > 0 {
 			use.Fill = float64(use.Keys) / float64(use.Room)
@@ -356,7 +341,7 @@ func (s *counter) countIndex(ctx context.Context) error {
 			chains := make([]int32, x.Shape.Slots) // bounded by the file's size
 			for e, err := range x.Entries() {
 				if err != nil {
-					if err := s.handleError(ctx, x.File, err); err != nil {
+					if err := finding.Tolerate(ctx, x.File, err, s.reportOnce); err != nil {
 						return err
 					}
 					break

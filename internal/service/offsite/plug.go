@@ -61,7 +61,15 @@ type Status struct {
 // Plug is a *backup.Backup.
 type Plug interface{ plug() Hook }
 
-// Hook is embedded in backup.Backup, and adds nothing to its API. It makes no request.
-type Hook func(Store, *slog.Logger) Uploader
+// Hook is embedded in backup.Backup, and adds nothing to its API.
+type Hook struct {
+	attach func(Store, *slog.Logger) Uploader
+	source *Source
+}
+
+// NewHook returns the hook of a backup. attach makes no request.
+func NewHook(attach func(Store, *slog.Logger) Uploader, source *Source) Hook {
+	return Hook{attach, source}
+}
 
 func (h Hook) plug() Hook { return h }

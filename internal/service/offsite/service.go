@@ -15,7 +15,7 @@ type Service struct {
 
 // New connects a store with a plug.
 func New(p Plug, s Store, logger *slog.Logger) *Service {
-	return &Service{Uploader: p.plug()(s, logger)}
+	return &Service{Uploader: p.plug().attach(s, logger)}
 }
 
 // Lead implements service.Service.

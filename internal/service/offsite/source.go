@@ -35,15 +35,10 @@ type Source struct {
 	Restore func(ctx context.Context, to mappedfile.FS, logger *slog.Logger, progress func(phase string, done, total int64)) error
 }
 
-// SourceHook is embedded in backup.Backup, and adds nothing to its API. It makes no request.
-type SourceHook func() *Source
-
-func (h SourceHook) source() *Source { return h() }
-
-// sourceOf returns nil for a plug that only uploads, and for none.
+// sourceOf returns nil for a store without a backup.
 func sourceOf(p Plug) *Source {
-	if h, ok := p.(interface{ source() *Source }); ok {
-		return h.source()
+	if p == nil {
+		return nil
 	}
-	return nil
+	return p.plug().source
 }

@@ -34,7 +34,7 @@ var backupRows = []row{
 			return s.afterRestart(s.has("T", "a b c d"))()
 		})
 	})},
-	{"backups.Backup.Flush", refuses, inShop(func(s *shop) trial {
+	{"backup.Backup.Flush", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()
 		return does(v.Flush, v.has("a b c d"))
 	})},
@@ -60,12 +60,17 @@ var backupRows = []row{
 			return verified != nil, err
 		})
 	})},
-	{"backups.Backup.FS", refuses, inShop(func(s *shop) trial {
+	{"backup.Backup.FS", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()
 		return reads(func(ctx context.Context) (bool, error) {
 			files, err := v.FS(ctx, backup.Point{})
 			return files != nil, err
 		})
+	})},
+	{"backup.Backup.Restore", refuses, inShop(func(s *shop) trial {
+		v := s.attachBackup()
+		dir := filepath.Join(golden.TempDir(s.t), "restored")
+		return does(func(ctx context.Context) error { return errOf(v.Backup.Backup.Restore(ctx, dir, backup.Point{}, nil)) }, exists(dir))
 	})},
 	{"backups.Backup.Restore", refuses, inShop(func(s *shop) trial {
 		v := s.attachBackup()

@@ -24,7 +24,8 @@ func TestEachMethodWithAContextHasARow(t *testing.T) {
 		}
 	}
 	methods = append(methods, "trace.Dispatcher.Start", "trace.Dispatcher.Shutdown") // of producer.NewDispatcher
-	internal := methodsWithContext(t, "internal/assembly")                           // those that replication relies on have rows too
+	// Those that replication and the verbs of a backup rely on have rows too.
+	internal := slices.Concat(methodsWithContext(t, "internal/assembly"), methodsWithContext(t, "internal/tool/backups"))
 	var named []string
 	for _, r := range allRows() {
 		name, _, _ := strings.Cut(r.name, " ")

@@ -7,38 +7,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-// The kinds of findings.
-const (
-	BadRecord       = "damaged record in a compaction log"
-	BadUnits        = "damaged queue file of a compaction log"
-	BadLogFile      = "compaction log file missing or incomplete"
-	BadLayout       = "compaction log unusable"
-	UnfinishedRound = "unfinished compaction round"
-	BadPositions    = "damaged compaction position"
-	NotCopied       = "messages missing from the compaction log"
-	Differs         = "compaction log contradicts the commit log"
-	Ahead           = "archive beyond the end of its queue"
-	LostEarlier     = "compaction files lost earlier"
-	LeftOver        = "left-over compaction log"
-)
-
-// The severities, as in package finding.
-const (
-	Info    = "info"
-	Warning = "warning"
-	Error   = "error"
-)
-
-// Finding is one problem.
-type Finding struct {
-	Kind, Severity string
-	File           string
-	Offset         int64 // in the file
-	Text           string
-}
 
 // Name names a queue.
 type Name = compactlog.Name
@@ -76,20 +47,20 @@ type Result struct {
 // maxFindings limits the findings about single records of one queue.
 const maxFindings = 10_000
 
-type findings []Finding
+type findings []finding.Finding
 
-func (f *findings) addf(kind, severity, file string, offset int64, format string, args ...any) {
+func (f *findings) addf(kind finding.Kind, severity finding.Severity, file string, offset int64, format string, args ...any) {
 	if len(*f) < maxFindings {
-		*f = append(*f, Finding{kind, severity, file, offset, fmt.Sprintf(format, args...)})
+		*f = append(*f, finding.Finding{Kind: kind, Severity: severity, File: file, Offset: offset, Text: fmt.Sprintf(format, args...)})
 	}
 }
 
-func isFault(f Finding) bool { return f.Severity != Info }
+func isFault(f finding.Finding) bool { return f.Severity != finding.Info }
 
 // lagSeverity is for work that a running or killed broker may not have done yet.
-func lagSeverity(s Store) string {
+func lagSeverity(s Store) finding.Severity {
 	if s.Clean() {
-		return Warning
+		return finding.Warning
 	}
-	return Info
+	return finding.Info
 }

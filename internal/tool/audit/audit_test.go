@@ -108,14 +108,14 @@ func (s store) inspect() *read.Dir {
 }
 
 // faults returns the sorted kinds of a check's warnings and errors.
-func (s store) faults() (kinds []string) {
+func (s store) faults() (kinds []finding.Kind) {
 	for f, err := range check.Run(s.Context(), s.inspect(), check.Options{}) {
 		require.NoError(s, err)
 		_, todo := f.Advice(remedy.Store{})
 		if f.Severity != finding.Info {
 			s.Log(f)
 			require.NotEmpty(s, todo)
-			kinds = append(kinds, string(f.Kind))
+			kinds = append(kinds, f.Kind)
 		}
 	}
 	slices.Sort(kinds)
@@ -182,26 +182,26 @@ func TestFaultsOfCompactionAreFoundAndRepaired(t *testing.T) {
 	longtest.Only(t)
 	all := unpack(t, golden.Compacted).served()
 	for name, tt := range map[string]struct {
-		kind string
+		kind finding.Kind
 		lost int
 		harm func(store)
 	}{
-		"old body":        {audit.BadRecord, 1, func(s store) { s.flip(logFile(0), 90) }},
-		"new magic":       {audit.BadRecord, 0, func(s store) { s.flip(logFile(36432), 5) }},
-		"flag":            {audit.Differs, 0, func(s store) { s.flip(logFile(36432), 19) }},
-		"unit":            {audit.BadUnits, 0, func(s store) { s.flip(unitFile(0), 46+7) }},
-		"unit's offset":   {audit.BadRecord, 0, func(s store) { s.flip(unitFile(0), 35) }},
-		"record's offset": {audit.BadRecord, 0, func(s store) { s.flip(logFile(0), 25) }},
-		"overlap":         {audit.BadUnits, 0, func(s store) { s.flip(unitFile(43056), 35) }},
-		"tags code":       {audit.BadUnits, 0, func(s store) { s.flip(unitFile(0), 19) }},
-		"no queue file":   {audit.BadUnits, 0, func(s store) { s.remove(unitFile(3312)) }},
-		"short log":       {audit.BadLogFile, 0, func(s store) { s.cut(logFile(36432), 1000) }},
-		"no first pair":   {audit.BadLogFile, 9, func(s store) { s.remove(logFile(0), unitFile(0)) }},
-		"no last pair":    {audit.NotCopied, 0, func(s store) { s.remove(logFile(43056), unitFile(43056)) }},
-		"never copied":    {audit.NotCopied, 0, func(s store) { s.remove(logFile(33120), unitFile(33120)) }},
-		"no queue":        {audit.BadLogFile, 13, func(s store) { s.remove(compactlog.LogRoot+"/AmberPrices/1", compactlog.UnitRoot+"/AmberPrices/1") }},
-		"position":        {audit.BadPositions, 0, func(s store) { s.cut(compactlog.PositionFile, 9) }},
-		"killed in round": {audit.UnfinishedRound, 0, func(s store) { s.move(logFile(0), logFile(0)+".delete") }},
+		"old body":        {finding.BadCompactedRecord, 1, func(s store) { s.flip(logFile(0), 90) }},
+		"new magic":       {finding.BadCompactedRecord, 0, func(s store) { s.flip(logFile(36432), 5) }},
+		"flag":            {finding.CompactionDiffers, 0, func(s store) { s.flip(logFile(36432), 19) }},
+		"unit":            {finding.BadCompactedUnits, 0, func(s store) { s.flip(unitFile(0), 46+7) }},
+		"unit's offset":   {finding.BadCompactedRecord, 0, func(s store) { s.flip(unitFile(0), 35) }},
+		"record's offset": {finding.BadCompactedRecord, 0, func(s store) { s.flip(logFile(0), 25) }},
+		"overlap":         {finding.BadCompactedUnits, 0, func(s store) { s.flip(unitFile(43056), 35) }},
+		"tags code":       {finding.BadCompactedUnits, 0, func(s store) { s.flip(unitFile(0), 19) }},
+		"no queue file":   {finding.BadCompactedUnits, 0, func(s store) { s.remove(unitFile(3312)) }},
+		"short log":       {finding.BadCompactionLog, 0, func(s store) { s.cut(logFile(36432), 1000) }},
+		"no first pair":   {finding.BadCompactionLog, 9, func(s store) { s.remove(logFile(0), unitFile(0)) }},
+		"no last pair":    {finding.NotCopied, 0, func(s store) { s.remove(logFile(43056), unitFile(43056)) }},
+		"never copied":    {finding.NotCopied, 0, func(s store) { s.remove(logFile(33120), unitFile(33120)) }},
+		"no queue":        {finding.BadCompactionLog, 13, func(s store) { s.remove(compactlog.LogRoot+"/AmberPrices/1", compactlog.UnitRoot+"/AmberPrices/1") }},
+		"position":        {finding.BadPositions, 0, func(s store) { s.cut(compactlog.PositionFile, 9) }},
+		"killed in round": {finding.UnfinishedRound, 0, func(s store) { s.move(logFile(0), logFile(0)+".delete") }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := unpack(t, golden.Compacted)
@@ -233,7 +233,7 @@ func TestOtherAdviceAboutCompactionWorks(t *testing.T) {
 	s := unpack(t, golden.Compacted)
 	s.move(logFile(0), logFile(0)+".delete")
 	s.remove("consumequeue/AmberPrices/1", compactlog.PositionFile, compactlog.PositionFile+".bak")
-	require.Equal(t, []string{audit.Ahead, audit.UnfinishedRound}, s.faults())
+	require.Equal(t, []finding.Kind{finding.ArchiveAhead, finding.UnfinishedRound}, s.faults())
 	s.with(func(opened *rocketstore.Store) {
 		_, err := opened.Put(t.Context(), keyed("AmberPrices", 1, "new", "v"))
 		require.NoError(t, err)
@@ -242,7 +242,7 @@ func TestOtherAdviceAboutCompactionWorks(t *testing.T) {
 	})
 	require.Empty(t, s.faults())
 	s.replace("config/topics.json", "COMPACTION", "DELETE")
-	require.Equal(t, []string{audit.LeftOver}, s.faults())
+	require.Equal(t, []finding.Kind{finding.CompactionLeftOver}, s.faults())
 	s.remove(compactlog.LogRoot+"/AmberPrices", compactlog.UnitRoot+"/AmberPrices")
 	require.Empty(t, s.faults())
 }
@@ -260,23 +260,23 @@ func TestARepairRemovesTheCopiesOfAFormerTopic(t *testing.T) {
 	for _, name := range []string{compactlog.Root, "config/topics.json"} {
 		require.NoError(t, os.Rename(former.path(name), s.path(name)))
 	}
-	require.Contains(t, s.faults(), audit.Differs)
+	require.Contains(t, s.faults(), finding.CompactionDiffers)
 	s.repair(s.rewriteLogs)
 	require.Empty(t, s.faults())
 	require.Len(t, s.served(), 5)
 }
 
 func TestFaultsOfTieredStorageAreFound(t *testing.T) {
-	for kind, harms := range map[string][]func(store){
-		audit.BadTieredRecord:  {func(s store) { s.flip(uploaded(tiered.Records, 0), 90) }, func(s store) { s.flip(uploaded(tiered.Records, 23396), 19) }},
-		audit.BadTieredFile:    {func(s store) { s.remove(uploaded(tiered.Records, 0)) }, func(s store) { s.cut(uploaded(tiered.Records, 23396), 500) }},
-		audit.BadTieredUnits:   {func(s store) { s.flip(uploaded(tiered.Units, 500), 7) }, func(s store) { s.remove(uploaded(tiered.Units, 500)) }},
-		audit.BadTieredIndex:   {func(s store) { s.flip(uploaded(tiered.Keys, 0), 3520-25) }, func(s store) { s.cut(uploaded(tiered.Keys, 0), 500) }},
-		audit.BadMetadata:      {func(s store) { s.remove(tiered.MetadataFile) }, func(s store) { s.replace(tiered.MetadataFile, `"size":5845`, `"size":5000`) }},
-		audit.UnfinishedUpload: {func(s store) { s.edit(uploaded(tiered.Records, 23396), func(b []byte) []byte { return append(b, 1) }) }},
-		audit.TieredLeftOver:   {func(s store) { s.move(brokerFolder+"AmberAudit", brokerFolder+"Deleted") }},
-		audit.Ahead:            {func(s store) { s.remove("consumequeue/AmberAudit") }},
-		audit.NotRead:          {func(s store) { s.remove("tiered") }},
+	for kind, harms := range map[finding.Kind][]func(store){
+		finding.BadTieredRecord:  {func(s store) { s.flip(uploaded(tiered.Records, 0), 90) }, func(s store) { s.flip(uploaded(tiered.Records, 23396), 19) }},
+		finding.BadTieredFile:    {func(s store) { s.remove(uploaded(tiered.Records, 0)) }, func(s store) { s.cut(uploaded(tiered.Records, 23396), 500) }},
+		finding.BadTieredUnits:   {func(s store) { s.flip(uploaded(tiered.Units, 500), 7) }, func(s store) { s.remove(uploaded(tiered.Units, 500)) }},
+		finding.BadTieredIndex:   {func(s store) { s.flip(uploaded(tiered.Keys, 0), 3520-25) }, func(s store) { s.cut(uploaded(tiered.Keys, 0), 500) }},
+		finding.BadMetadata:      {func(s store) { s.remove(tiered.MetadataFile) }, func(s store) { s.replace(tiered.MetadataFile, `"size":5845`, `"size":5000`) }},
+		finding.UnfinishedUpload: {func(s store) { s.edit(uploaded(tiered.Records, 23396), func(b []byte) []byte { return append(b, 1) }) }},
+		finding.TieredLeftOver:   {func(s store) { s.move(brokerFolder+"AmberAudit", brokerFolder+"Deleted") }},
+		finding.ArchiveAhead:     {func(s store) { s.remove("consumequeue/AmberAudit") }},
+		finding.NotRead:          {func(s store) { s.remove("tiered") }},
 	} {
 		for _, harm := range harms {
 			s := unpack(t, golden.Tiered)
@@ -303,7 +303,7 @@ func BenchmarkCompaction(b *testing.B) {
 	defer s.Close()
 	b.ReportAllocs()
 	for b.Loop() {
-		_, err := audit.Compaction(b.Context(), s, func(f audit.Finding) { b.Fatal(f) })
+		_, err := audit.Compaction(b.Context(), s, func(f finding.Finding) { b.Fatal(f) })
 		require.NoError(b, err)
 	}
 	b.ReportMetric(float64(b.Elapsed())/float64(b.N)/messages, "ns/message")
@@ -331,7 +331,7 @@ func harmAndRepair(t *testing.T, ofTiered bool, file uint8, offset uint16, patch
 	}
 	t.Log(victim, at, patch)
 	_, _ = explain.Byte(s.inspect(), victim, int64(at))
-	if faults := s.faults(); !ofTiered && len(faults) > 0 && !slices.Contains(faults, audit.BadLayout) {
+	if faults := s.faults(); !ofTiered && len(faults) > 0 && !slices.Contains(faults, finding.BadCompactionLayout) {
 		s.repair(s.rewriteLogs)
 		require.Empty(t, s.faults())
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
@@ -21,16 +22,16 @@ import (
 const looks = 3
 
 // Compaction checks the folder compaction/. It continues after an error.
-func Compaction(ctx context.Context, s Store, report func(Finding)) (res Result, failure error) {
+func Compaction(ctx context.Context, s Store, report func(finding.Finding)) (res Result, failure error) {
 	c, err := openCompaction(s)
 	if err != nil {
 		return res, err
 	}
 	for _, n := range c.dir.Notices() {
-		report(Finding{BadPositions, Warning, n.File, 0, n.Text})
+		report(finding.Finding{Kind: finding.BadPositions, Severity: finding.Warning, File: n.File, Text: n.Text})
 	}
 	if text := readAt(s.FS(), archive.LossFile, 0, 4096); len(text) > 0 {
-		report(Finding{LostEarlier, Error, archive.LossFile, 0, archive.DescribeLoss(string(text))})
+		report(finding.Finding{Kind: finding.LostEarlier, Severity: finding.Error, File: archive.LossFile, Text: archive.DescribeLoss(string(text))})
 	}
 	res.Spans = map[Name]Span{}
 	for _, n := range c.queues() {
@@ -96,7 +97,7 @@ func (c *compaction) check(ctx context.Context, n Name) (q checkedLog, _ error) 
 	folder := archive.Folders(n)[0]
 	if !slices.Contains(c.topics, n.Topic) {
 		if slices.Contains(c.dir.Queues(), n) {
-			q.addf(LeftOver, Warning, folder, 0, "config/topics.json does not list %s as a compacted topic", n.Topic)
+			q.addf(finding.CompactionLeftOver, finding.Warning, folder, 0, "config/topics.json does not list %s as a compacted topic", n.Topic)
 		}
 		return q, nil
 	}
@@ -109,10 +110,10 @@ func (c *compaction) check(ctx context.Context, n Name) (q checkedLog, _ error) 
 	}
 	l, err := c.dir.Open(n)
 	if bad, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
-		q.addf(BadLayout, Error, bad.File, bad.Offset, "%v", bad.Err)
+		q.addf(finding.BadCompactionLayout, finding.Error, bad.File, bad.Offset, "%v", bad.Err)
 		return q, nil
 	} else if errors.Is(err, fs.ErrNotExist) {
-		q.addf(BadLayout, Error, folder, 0, "%v", err)
+		q.addf(finding.BadCompactionLayout, finding.Error, folder, 0, "%v", err)
 		return q, nil
 	} else if err != nil {
 		return q, err
@@ -129,22 +130,22 @@ func (c *compaction) checkFiles(n Name, l *compactlog.Log, out *findings) {
 	for _, notice := range l.Notices() {
 		switch {
 		case notice.Loss:
-			out.addf(BadLogFile, Error, notice.File, 0, "%s", notice.Text)
+			out.addf(finding.BadCompactionLog, finding.Error, notice.File, 0, "%s", notice.Text)
 		case notice.File == folders[0]:
-			out.addf(UnfinishedRound, c.roundSeverity(notice.File), notice.File, 0, "%s", notice.Text)
+			out.addf(finding.UnfinishedRound, c.roundSeverity(notice.File), notice.File, 0, "%s", notice.Text)
 		case len(files) > 0 && notice.File == files[len(files)-1].Units && !c.store.Clean():
-			out.addf(BadUnits, Info, notice.File, 0, "%s", notice.Text)
+			out.addf(finding.BadCompactedUnits, finding.Info, notice.File, 0, "%s", notice.Text)
 		default:
-			out.addf(BadUnits, Error, notice.File, 0, "%s", notice.Text)
+			out.addf(finding.BadCompactedUnits, finding.Error, notice.File, 0, "%s", notice.Text)
 		}
 	}
 	switch _, end := l.Bounds(); {
 	case len(*out) > 0:
 	case len(files) > 0 && files[0].Start > 0 && readAt(c.store.FS(), layout.Marker, 0, 1) == nil: // only our trims remove it
-		out.addf(BadLogFile, Error, path.Join(folders[0], mappedfile.SegmentName(0)), 0, "missing, with the queue offsets below %d", files[0].First)
+		out.addf(finding.BadCompactionLog, finding.Error, path.Join(folders[0], mappedfile.SegmentName(0)), 0, "missing, with the queue offsets below %d", files[0].First)
 	case !c.store.Clean():
 	case c.dir.Covered(n) > end && c.dir.Covered(n) > c.store.Floor(n): // a removal may have failed to drop the position
-		out.addf(BadLogFile, Error, folders[0], 0, "has nothing from queue offset %d on, although a round has reached %d", end, c.dir.Covered(n)-1)
+		out.addf(finding.BadCompactionLog, finding.Error, folders[0], 0, "has nothing from queue offset %d on, although a round has reached %d", end, c.dir.Covered(n)-1)
 	case len(files) > 0:
 		c.checkEnd(files[len(files)-1], out)
 	}
@@ -152,7 +153,7 @@ func (c *compaction) checkFiles(n Name, l *compactlog.Log, out *findings) {
 		entries, _ := c.store.FS().ReadDir(dir) // opening the log has read it
 		for _, e := range entries {
 			if _, ok := mappedfile.ParseSegmentName(strings.TrimSuffix(e.Name(), ".delete")); !ok && !e.IsDir() && e.Name() != archive.PlanFile {
-				out.addf(mappedfile.ForeignFile, Warning, path.Join(dir, e.Name()), 0, "not a file of a compaction log")
+				out.addf(mappedfile.ForeignFile, finding.Warning, path.Join(dir, e.Name()), 0, "not a file of a compaction log")
 			}
 		}
 	}
@@ -162,17 +163,17 @@ func (c *compaction) checkFiles(n Name, l *compactlog.Log, out *findings) {
 func (c *compaction) checkEnd(last compactlog.File, out *findings) {
 	at := int64(last.Records-1) * compactlog.UnitSize
 	if u, ok := compactlog.DecodeUnit(readAt(c.store.FS(), last.Units, at, compactlog.UnitSize)); !ok || u.QueueOffset != last.End-1 {
-		out.addf(BadUnits, Error, last.Units, at, "the unit of queue offset %d is missing or wrong", last.End-1)
+		out.addf(finding.BadCompactedUnits, finding.Error, last.Units, at, "the unit of queue offset %d is missing or wrong", last.End-1)
 	}
 	if last.Full {
 		next := path.Join(path.Dir(last.Log), mappedfile.SegmentName(last.Start+c.dir.Sizes().Log))
-		out.addf(BadLogFile, Error, next, 0, "missing or empty, with the queue offsets from %d on", last.End)
+		out.addf(finding.BadCompactionLog, finding.Error, next, 0, "missing or empty, with the queue offsets from %d on", last.End)
 	}
 }
 
 // roundSeverity tells a swap of files that has stopped from one that is under way. Pinning has already waited for its end, which
 // is enough for RocketMQ's. Ours also waits for the disk.
-func (c *compaction) roundSeverity(folder string) string {
+func (c *compaction) roundSeverity(folder string) finding.Severity {
 	entries, _ := c.store.FS().ReadDir(folder) // opening the log has read it
 	units, _ := c.store.FS().ReadDir(compactlog.UnitRoot + strings.TrimPrefix(folder, compactlog.LogRoot))
 	for _, e := range append(entries, units...) {
@@ -180,7 +181,7 @@ func (c *compaction) roundSeverity(folder string) string {
 		leftByRocketMQ := strings.HasSuffix(e.Name(), ".delete")
 		stalePlan := e.Name() == archive.PlanFile && err == nil && time.Since(info.ModTime()) > time.Minute
 		if leftByRocketMQ || stalePlan {
-			return Warning
+			return finding.Warning
 		}
 	}
 	return lagSeverity(c.store)
@@ -191,23 +192,23 @@ func (c *compaction) checkRecords(ctx context.Context, n Name, l *compactlog.Log
 	q.missing, err = with.missing(ctx, func() int64 { return c.store.Floor(n) })
 	if !c.store.Clean() && len(with.findings) < maxFindings {
 		for i := range with.torn {
-			with.findings[len(with.findings)-1-i].Severity = Info
+			with.findings[len(with.findings)-1-i].Severity = finding.Info
 		}
 	}
 	folder := archive.Folders(n)[0]
 	inside, _ := slices.BinarySearch(q.missing, q.span.End)
-	q.notCopied(Error, folder, q.missing[:inside])
+	q.notCopied(finding.Error, folder, q.missing[:inside])
 	q.notCopied(lagSeverity(c.store), folder, q.missing[inside:])
 	if q.span.End > with.queue.End {
-		q.addf(Ahead, lagSeverity(c.store), folder, 0, "it reaches queue offset %d, but the queue %s continues at %d", q.span.End-1, n, with.queue.End)
+		q.addf(finding.ArchiveAhead, lagSeverity(c.store), folder, 0, "it reaches queue offset %d, but the queue %s continues at %d", q.span.End-1, n, with.queue.End)
 	}
 	q.findings, q.records, q.former = append(q.findings, with.findings...), with.records, with.former
 	return err
 }
 
-func (q *checkedLog) notCopied(severity, folder string, offsets []int64) {
+func (q *checkedLog) notCopied(severity finding.Severity, folder string, offsets []int64) {
 	if n := len(offsets); n > 0 {
-		q.addf(NotCopied, severity, folder, 0, "keys whose last message is only in the commit log: %d, at queue offsets from %d to %d", n, offsets[0], offsets[n-1])
+		q.addf(finding.NotCopied, severity, folder, 0, "keys whose last message is only in the commit log: %d, at queue offsets from %d to %d", n, offsets[0], offsets[n-1])
 	}
 }
 

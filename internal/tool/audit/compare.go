@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -108,17 +109,17 @@ func (c *comparison) checkEntry(e *compactlog.Entry, original *commitlog.Record)
 	switch r := &e.Record; {
 	case e.Err != nil && original != nil:
 		c.torn++
-		c.addf(BadRecord, Error, e.File, offsetOf(e), "%v; the commit log has the message", cause(e.Err))
+		c.addf(finding.BadCompactedRecord, finding.Error, e.File, offsetOf(e), "%v; the commit log has the message", cause(e.Err))
 	case e.Err != nil:
-		c.addf(BadRecord, Error, e.File, offsetOf(e), "%v; the commit log no longer has the message", cause(e.Err))
+		c.addf(finding.BadCompactedRecord, finding.Error, e.File, offsetOf(e), "%v; the commit log no longer has the message", cause(e.Err))
 	case original != nil && isOther(r, original):
-		c.addf(Differs, Error, e.File, offsetOf(e), "queue offset %d holds another message than in the commit log; was the topic deleted and made again?", e.QueueOffset)
+		c.addf(finding.CompactionDiffers, finding.Error, e.File, offsetOf(e), "queue offset %d holds another message than in the commit log; was the topic deleted and made again?", e.QueueOffset)
 	case original != nil && !isCopy(r, original):
-		c.addf(Differs, Error, e.File, offsetOf(e), "queue offset %d: header or properties differ from the record at %d of the commit log", e.QueueOffset, original.PhysicalOffset)
+		c.addf(finding.CompactionDiffers, finding.Error, e.File, offsetOf(e), "queue offset %d: header or properties differ from the record at %d of the commit log", e.QueueOffset, original.PhysicalOffset)
 	case compactlog.Key(r) == nil:
-		c.addf(BadRecord, Error, e.File, offsetOf(e), "queue offset %d: the record has lost its key", e.QueueOffset)
+		c.addf(finding.BadCompactedRecord, finding.Error, e.File, offsetOf(e), "queue offset %d: the record has lost its key", e.QueueOffset)
 	case e.StoreTime != r.StoreTimestamp || e.TagsCode != tagsCode(r):
-		c.addf(BadUnits, Error, e.File, offsetOf(e), "queue offset %d: the unit has store time %d and tags code %d, but the record %d and %d",
+		c.addf(finding.BadCompactedUnits, finding.Error, e.File, offsetOf(e), "queue offset %d: the unit has store time %d and tags code %d, but the record %d and %d",
 			e.QueueOffset, e.StoreTime, e.TagsCode, r.StoreTimestamp, tagsCode(r))
 	}
 }

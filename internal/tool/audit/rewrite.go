@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -46,8 +47,8 @@ func Rewrite(ctx context.Context, s Store, to mappedfile.FS) (res Rewritten, _ e
 			return res, err
 		}
 		positions[n] = c.dir.Covered(n)
-		i := slices.IndexFunc(q.findings, func(f Finding) bool {
-			return isFault(f) && f.Kind != LeftOver && f.Kind != Ahead && f.Kind != mappedfile.ForeignFile
+		i := slices.IndexFunc(q.findings, func(f finding.Finding) bool {
+			return isFault(f) && f.Kind != finding.CompactionLeftOver && f.Kind != finding.ArchiveAhead && f.Kind != mappedfile.ForeignFile
 		})
 		if i < 0 {
 			continue
@@ -56,8 +57,8 @@ func Rewrite(ctx context.Context, s Store, to mappedfile.FS) (res Rewritten, _ e
 		if err := w.run(ctx, s, n, to); err != nil {
 			return res, fmt.Errorf("compaction log of %s: %w", n, err)
 		}
-		incomplete := slices.ContainsFunc(q.findings, func(f Finding) bool { return f.Kind == BadLogFile })
-		positions[n], res.Queues = min(w.covered, w.end), append(res.Queues, RewrittenQueue{n, q.findings[i].Kind, w.lost, incomplete})
+		incomplete := slices.ContainsFunc(q.findings, func(f finding.Finding) bool { return f.Kind == finding.BadCompactionLog })
+		positions[n], res.Queues = min(w.covered, w.end), append(res.Queues, RewrittenQueue{n, string(q.findings[i].Kind), w.lost, incomplete})
 	}
 	if len(res.Queues)+len(c.dir.Notices()) > 0 {
 		res.Positions = positions.Text()

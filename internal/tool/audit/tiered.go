@@ -10,24 +10,13 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// The kinds of findings in tiered storage.
-const (
-	NotRead          = "not read"
-	BadTieredRecord  = "damaged record in tiered storage"
-	BadTieredFile    = "tiered file missing or incomplete"
-	BadTieredUnits   = "damaged queue file in tiered storage"
-	BadTieredIndex   = "damaged index of tiered storage"
-	BadMetadata      = "tiered metadata contradicts the files"
-	UnfinishedUpload = "unfinished upload"
-	TieredLeftOver   = "left-over files in tiered storage"
-)
-
 // Tiered checks tiered storage, if the store has any. It continues after an error.
-func Tiered(ctx context.Context, s Store, o tiered.Options, report func(Finding)) (res Result, failure error) {
+func Tiered(ctx context.Context, s Store, o tiered.Options, report func(finding.Finding)) (res Result, failure error) {
 	t := &tieredCheck{store: s, options: o}
 	defer func() { _ = t.dir.Close() }() // only read
 	failure = t.confirm(report, t.checkWhole)
@@ -59,7 +48,7 @@ type tieredCheck struct {
 }
 
 // confirm checks a part. Beside a broker, which uploads and deletes files, it looks again before it reports a fault.
-func (t *tieredCheck) confirm(report func(Finding), part func() error) (err error) {
+func (t *tieredCheck) confirm(report func(finding.Finding), part func() error) (err error) {
 	for look := range looks {
 		t.findings, t.records, t.span, err = nil, 0, (Span{}), nil
 		if look > 0 || t.dir == nil {
@@ -67,7 +56,7 @@ func (t *tieredCheck) confirm(report func(Finding), part func() error) (err erro
 			t.dir, err = tiered.Open(t.store.FS(), t.options)
 		}
 		if _, lost := errors.AsType[*tiered.NotFoundError](err); lost {
-			t.addf(NotRead, Warning, tiered.MetadataFile, 0, "%v", err)
+			t.addf(finding.NotRead, finding.Warning, tiered.MetadataFile, 0, "%v", err)
 			err = nil
 		} else if t.dir != nil {
 			err = part()
@@ -85,26 +74,26 @@ func (t *tieredCheck) confirm(report func(Finding), part func() error) (err erro
 
 func (t *tieredCheck) checkWhole() error {
 	for _, n := range t.dir.Notices() {
-		kind := TieredLeftOver
+		kind := finding.TieredLeftOver
 		if n.File == tiered.MetadataFile {
-			kind = BadMetadata
+			kind = finding.BadMetadata
 		}
-		t.addf(kind, Warning, n.File, 0, "%s", n.Text)
+		t.addf(kind, finding.Warning, n.File, 0, "%s", n.Text)
 	}
 	return nil
 }
 
 // addNotices gives a kind to what the reader has found. other is for missing bytes that cost no message.
-func (t *tieredCheck) addNotices(notices []tiered.Notice, other string) {
+func (t *tieredCheck) addNotices(notices []tiered.Notice, other finding.Kind) {
 	for _, n := range notices {
-		kind, severity := other, Error
+		kind, severity := other, finding.Error
 		switch _, ours := tiered.ParsePath(filepath.ToSlash(n.File)); {
 		case n.Loss:
-			kind = BadTieredFile
+			kind = finding.BadTieredFile
 		case !ours:
-			kind, severity = TieredLeftOver, Info
+			kind, severity = finding.TieredLeftOver, finding.Info
 		case !strings.Contains(n.Text, "are missing"):
-			kind, severity = UnfinishedUpload, lagSeverity(t.store)
+			kind, severity = finding.UnfinishedUpload, lagSeverity(t.store)
 		}
 		t.addf(kind, severity, n.File, 0, "%s", n.Text)
 	}
@@ -119,10 +108,10 @@ func (t *tieredCheck) checkQueue(ctx context.Context, n tiered.Name) error {
 		return err
 	}
 	files, ordinary := q.Files(), t.store.Queue(Name(n))
-	t.addNotices(q.Notices(), BadTieredUnits)
+	t.addNotices(q.Notices(), finding.BadTieredUnits)
 	t.checkListed(files)
 	if t.span.First, t.span.End = q.Bounds(); t.span.End > max(ordinary.End, t.span.First) {
-		t.addf(Ahead, lagSeverity(t.store), t.dir.Show(path.Join(t.dir.Root(), n.String())), 0,
+		t.addf(finding.ArchiveAhead, lagSeverity(t.store), t.dir.Show(path.Join(t.dir.Root(), n.String())), 0,
 			"it reaches queue offset %d, but the queue %s continues at %d", t.span.End-1, n, ordinary.End)
 	}
 	return q.Scan(t.span.First, t.span.End, 0, func(e *tiered.Entry) bool {
@@ -138,28 +127,28 @@ func (t *tieredCheck) checkListed(files []tiered.File) {
 		last := i == len(files)-1 || files[i+1].Kind != f.Kind
 		switch size, listed := t.dir.Listed(f); {
 		case !listed:
-			t.addf(BadMetadata, lagSeverity(t.store), t.dir.Show(f.Path), 0, "%s does not list the file", tiered.MetadataFile)
+			t.addf(finding.BadMetadata, lagSeverity(t.store), t.dir.Show(f.Path), 0, "%s does not list the file", tiered.MetadataFile)
 		case !last && size != f.Size && f.End() >= files[i+1].Start:
-			t.addf(BadMetadata, lagSeverity(t.store), t.dir.Show(f.Path), 0, "has %d bytes, but %s lists %d", f.Size, tiered.MetadataFile, size)
+			t.addf(finding.BadMetadata, lagSeverity(t.store), t.dir.Show(f.Path), 0, "has %d bytes, but %s lists %d", f.Size, tiered.MetadataFile, size)
 		}
 	}
 }
 
 func (t *tieredCheck) checkEntry(e *tiered.Entry, files []tiered.File, ordinary Queue) {
 	if bad, ok := errors.AsType[*mappedfile.CorruptError](e.Err); ok {
-		t.addf(BadTieredRecord, Error, bad.File, bad.Offset, "%v", bad.Err)
+		t.addf(finding.BadTieredRecord, finding.Error, bad.File, bad.Offset, "%v", bad.Err)
 		return
 	}
 	if e.BadUnit || e.TagsCode != tagsCode(&e.Record) && !consumequeue.IsExtAddress(e.TagsCode) {
 		file, at := t.place(files, tiered.Units, e.QueueOffset*consumequeue.UnitSize)
-		t.addf(BadTieredUnits, Error, file, at, "the unit of queue offset %d does not match its record at position %d", e.QueueOffset, e.Position)
+		t.addf(finding.BadTieredUnits, finding.Error, file, at, "the unit of queue offset %d does not match its record at position %d", e.QueueOffset, e.Position)
 	}
 	if e.QueueOffset < ordinary.First {
 		return
 	}
 	if original := ordinary.At(e.QueueOffset); original != nil && !isCopy(&e.Record, original) {
 		file, at := t.place(files, tiered.Records, e.Position)
-		t.addf(BadTieredRecord, Error, file, at, "queue offset %d differs from the record at %d of the commit log", e.QueueOffset, original.PhysicalOffset)
+		t.addf(finding.BadTieredRecord, finding.Error, file, at, "queue offset %d differs from the record at %d of the commit log", e.QueueOffset, original.PhysicalOffset)
 	}
 }
 
@@ -174,7 +163,7 @@ func (t *tieredCheck) place(files []tiered.File, kind tiered.Kind, position int6
 
 func (t *tieredCheck) checkIndexes(ctx context.Context) error {
 	files, notices, err := t.dir.Indexes()
-	t.addNotices(notices, BadTieredIndex)
+	t.addNotices(notices, finding.BadTieredIndex)
 	for _, f := range files {
 		if f.Err == nil && ctx.Err() == nil {
 			f.Err = f.With(func(r mappedfile.File) error { return f.CheckSlots(r) })
@@ -183,9 +172,9 @@ func (t *tieredCheck) checkIndexes(ctx context.Context) error {
 		case !ok:
 			err = cmp.Or(err, f.Err)
 		case f.Local || t.isUploading(f):
-			t.addf(BadTieredIndex, lagSeverity(t.store), bad.File, bad.Offset, "%v", bad.Err)
+			t.addf(finding.BadTieredIndex, lagSeverity(t.store), bad.File, bad.Offset, "%v", bad.Err)
 		default:
-			t.addf(BadTieredIndex, Error, bad.File, bad.Offset, "%v", bad.Err)
+			t.addf(finding.BadTieredIndex, finding.Error, bad.File, bad.Offset, "%v", bad.Err)
 		}
 	}
 	return err

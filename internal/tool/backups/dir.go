@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
@@ -40,18 +38,11 @@ type Dir struct {
 
 // OpenDir finds the log of a store, in logDirs or else where its marker says.
 func OpenDir(path string, logDirs []string, tieredDir string) (*Dir, error) {
-	log, err := logdirs.Find(path, logDirs, nil)
+	logs, err := logdirs.List(path, logDirs, nil)
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{Files: mappedfile.ReadFS(path, layout.Queues), Path: path, TieredDir: tieredDir}
-	if logdirs.Places(path, log) != nil {
-		var logs []fs.FS
-		for _, dir := range slices.Concat(log.Dirs, log.ReadOnly) {
-			logs = append(logs, os.DirFS(dir))
-		}
-		d.Files = storefs.WithLog(d.Files, logs...)
-	}
+	d := &Dir{Files: storefs.WithLogDirs(mappedfile.ReadFS(path, layout.Queues), logs), Path: path, TieredDir: tieredDir}
 	if _, err := read.Open(d.Files); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -58,10 +58,8 @@ func (e edge) compare(r *read.LogRecord) int {
 // entry is a chosen message with its record. The two differ in a batch of 5.x. Both are valid until the next step of the walk.
 type entry struct{ message, record *read.LogRecord }
 
-func ignore(finding.Finding) {}
-
 func newSide(s Store, chosen *selection.Selection) (*side, error) {
-	segments, _, err := s.Dir.Segments(ignore) // the walk reports the findings
+	segments, _, err := s.Dir.Segments(finding.Ignore) // the walk reports the findings
 	return &side{
 		Store: s, chosen: chosen, deleted: s.Dir.Deleted(s.Report).Has, born: map[string]*span{},
 		beginsLate: len(segments) > 0 && segments[0].Start > 0,
@@ -73,7 +71,7 @@ func (s *side) walk(ctx context.Context) iter.Seq2[entry, error] {
 	return func(yield func(entry, error) bool) {
 		filter, limits, report := s.chosen.Bounded(), read.LogRange{}, s.Report
 		if s.surveyed { // a clone keeps the counts of --where from growing
-			filter, limits, report = s.chosen.Clone().Bounded(), read.LogRange{To: max(s.end, 1)}, ignore
+			filter, limits, report = s.chosen.Clone().Bounded(), read.LogRange{To: max(s.end, 1)}, finding.Ignore
 		}
 		batches := s.Dir.BatchFinder()
 		defer batches.Close()
@@ -156,8 +154,8 @@ func (s *side) mayHave(m *read.LogRecord) bool {
 func (s *side) endSurvey(other *side) {
 	s.surveyed = true
 	for _, e := range []*edge{&s.first, &s.last} {
-		own, hasOwn, _ := s.Dir.RecordAt(e.offset, ignore) // a failure only makes Older and Newer less exact
-		same, hasSame, _ := other.Dir.RecordAt(e.offset, ignore)
+		own, hasOwn, _ := s.Dir.RecordAt(e.offset, finding.Ignore) // a failure only makes Older and Newer less exact
+		same, hasSame, _ := other.Dir.RecordAt(e.offset, finding.Ignore)
 		e.shared = hasOwn && hasSame && keyOf(&own.Record) == keyOf(&same.Record)
 	}
 }

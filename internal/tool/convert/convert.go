@@ -1,7 +1,7 @@
 // Package convert turns a store of any 4.x or 5.x broker mode into a plain store: one commit log folder, queue files and
 // JSON settings. Real RocketMQ and this module both open the result. The source is only read.
 //
-//	source, err := forensics.Open(os.DirFS("store"))
+//	source, err := read.Open(os.DirFS("store"))
 //	...
 //	report, err := convert.Store(ctx, source, "plain", nil)
 //

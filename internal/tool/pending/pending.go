@@ -149,14 +149,12 @@ func (l *lister) records(ctx context.Context) iter.Seq2[read.LogRecord, error] {
 	}
 	log := func(yield func(read.LogRecord, error) bool) {
 		if l.span.To > 0 {
-			l.dir.Log(ctx, l.span, ignore)(yield)
+			l.dir.Log(ctx, l.span, finding.Ignore)(yield)
 		}
 	}
 	o := find.ArchiveOptions{Filter: find.Filter{OneOf: [][]find.Filter{ofGroups}}, Range: l.query.Range, Progress: l.query.Archived}
 	return find.WithArchived(ctx, l.dir, log, o, l.report)
 }
-
-func ignore(finding.Finding) {}
 
 // Walk visits the intact records of a range until visit fails. It stops before an unfinished atomic batch.
 func Walk(ctx context.Context, d *read.Dir, span read.LogRange, report func(finding.Finding), visit func(*read.LogRecord) error) error {

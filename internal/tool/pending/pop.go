@@ -160,7 +160,7 @@ func (l *lister) visitUnseenPop(topic string, at position) error {
 	hasMessage := ok && u.Valid() && !u.IsFiller()
 	hiddenFromPass := u.PhysicalOffset >= l.end || strings.HasPrefix(topic, names.LightQueuePrefix)
 	if hasMessage && hiddenFromPass {
-		r, ok, err := l.dir.RecordAt(u.PhysicalOffset, ignore)
+		r, ok, err := l.dir.RecordAt(u.PhysicalOffset, finding.Ignore)
 		if err != nil {
 			return err
 		}

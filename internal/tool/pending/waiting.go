@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
@@ -51,7 +52,7 @@ func (w *Waiting) Kind(ctx context.Context, r *read.LogRecord) string {
 		kind = Timer
 	}
 	if w.removals == nil {
-		w.removals, _ = removal.ReadCatalog(ctx, w.dir, ignore)
+		w.removals, _ = removal.ReadCatalog(ctx, w.dir, finding.Ignore)
 	}
 	finished, known := w.finished[kind]
 	if !known {
@@ -75,7 +76,7 @@ func (w *Waiting) load(ctx context.Context, kind string, from int64) (finished f
 		finished, err = timers.Finished(ctx, w.dir, from)
 	case Delay:
 		var delays config.DelayOffsets
-		loadTable(w.dir, &delays, ignore)
+		loadTable(w.dir, &delays, finding.Ignore)
 		finished, err = w.dir.ApplyDeliveries(ctx, &delays)
 	default:
 		open := map[int64]bool{}
@@ -89,7 +90,7 @@ func (w *Waiting) load(ctx context.Context, kind string, from int64) (finished f
 
 // addOpenHalves adds the physical offsets of the half messages that are neither committed nor rolled back.
 func addOpenHalves(ctx context.Context, d *read.Dir, open map[int64]bool) error {
-	for t, err := range transactions.OpenHalves(ctx, d, ignore) {
+	for t, err := range transactions.OpenHalves(ctx, d, finding.Ignore) {
 		if err != nil {
 			return err
 		}

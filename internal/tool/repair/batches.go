@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -20,7 +21,7 @@ func (p *plan) beforeBatch(ctx context.Context, at int64) (int64, error) {
 		}
 		var last read.Batch
 		found := false
-		for rec, err := range p.dir.Log(ctx, read.LogRange{From: s.Start, To: min(at, s.End())}, ignore) {
+		for rec, err := range p.dir.Log(ctx, read.LogRange{From: s.Start, To: min(at, s.End())}, finding.Ignore) {
 			if err == nil && rec.Damaged == "" {
 				found = true
 				last, err = batches.Of(&rec)
@@ -46,7 +47,7 @@ func (p *plan) keepPlaceOfHead(ctx context.Context, at int64) (int64, error) {
 		return at, nil
 	}
 	end := at
-	for rec, err := range p.dir.Log(ctx, read.LogRange{From: at, To: at + 1}, ignore) {
+	for rec, err := range p.dir.Log(ctx, read.LogRange{From: at, To: at + 1}, finding.Ignore) {
 		if err != nil {
 			return 0, err
 		}

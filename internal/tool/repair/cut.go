@@ -120,7 +120,7 @@ func (p *plan) checkBoundary(ctx context.Context, at int64) error {
 			from = min(from, s.Start)
 		}
 	}
-	for rec, err := range p.dir.Log(ctx, read.LogRange{From: from, To: at + 1}, ignore) {
+	for rec, err := range p.dir.Log(ctx, read.LogRange{From: from, To: at + 1}, finding.Ignore) {
 		if err != nil {
 			return err
 		}
@@ -212,7 +212,7 @@ func (p *plan) markUnclean() {
 
 // cutIndex moves aside the index files with entries at or after a physical offset.
 func (p *plan) cutIndex(ctx context.Context, at int64) error {
-	for x, err := range indexfile.All(ctx, p.dir.Tree, ignore) {
+	for x, err := range indexfile.All(ctx, p.dir.Tree, finding.Ignore) {
 		if err != nil {
 			return err
 		}
@@ -226,7 +226,7 @@ func (p *plan) cutIndex(ctx context.Context, at int64) error {
 // cutStates moves the state table aside if the cut affects it. Recovery rebuilds it with the same numbers.
 func (p *plan) cutStates(ctx context.Context, at int64) error {
 	all, keep := []string{}, true
-	for s, err := range transactions.StateTable(ctx, p.dir, ignore) {
+	for s, err := range transactions.StateTable(ctx, p.dir, finding.Ignore) {
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ const notInLog = "the records are not in the log"
 // cutRedo drops the trailing redo units that point at or past a physical offset.
 func (p *plan) cutRedo(ctx context.Context, at int64) error {
 	var stale unitRuns
-	for u, err := range transactions.RedoLog(ctx, p.dir, ignore) {
+	for u, err := range transactions.RedoLog(ctx, p.dir, finding.Ignore) {
 		if err != nil {
 			return err
 		}

@@ -44,7 +44,7 @@ type Repair struct {
 var errDry = errors.New("opened for a dry run only")
 
 // Open locks a store for repairs. The error matches [mappedfile.ErrLocked] if another writer holds the lock, and
-// [forensics.ErrNoStore] if there is no store. RocketMQ 3.1 takes no lock: see [CheckUnused].
+// [read.ErrNoStore] if there is no store. RocketMQ 3.1 takes no lock: see [CheckUnused].
 func Open(fsys mappedfile.FS) (*Repair, error) { return open(&Repair{fsys: fsys}, true) }
 
 // OpenDry is like [Open] but changes nothing, and creates no lock file. Every repair is a dry run; Finish and Undo
@@ -68,9 +68,6 @@ func open(r *Repair, lock bool) (_ *Repair, err error) {
 	}
 	return r, nil
 }
-
-// ignore drops a finding. A check reports it.
-func ignore(finding.Finding) {}
 
 // Close releases the lock.
 func (r *Repair) Close() error {
@@ -117,7 +114,7 @@ func (r *Repair) planByLog(ctx context.Context) (*plan, error) {
 	if err := r.checkLog(ctx); err != nil {
 		return nil, err
 	}
-	segs, size, err := r.dir.Segments(ignore)
+	segs, size, err := r.dir.Segments(finding.Ignore)
 	return &plan{Repair: r, segs: segs, segmentSize: size}, err
 }
 

@@ -144,7 +144,7 @@ func (r *Repair) goodEnd(ctx context.Context, s derive.Segment) (int64, error) {
 	if s.Length == 0 {
 		return end, nil
 	}
-	for rec, err := range r.dir.Log(ctx, read.LogRange{From: s.Start, To: s.End()}, ignore) {
+	for rec, err := range r.dir.Log(ctx, read.LogRange{From: s.Start, To: s.End()}, finding.Ignore) {
 		if err != nil {
 			return 0, err
 		}
@@ -161,7 +161,7 @@ func (p *plan) scanLog(ctx context.Context, damage []finding.Finding) (map[int64
 	times := make(map[int64]int64, len(damage))
 	last, next := int64(0), 0
 	var span batchlog.Span
-	for rec, err := range p.dir.Log(ctx, read.LogRange{}, ignore) {
+	for rec, err := range p.dir.Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err != nil {
 			return nil, err
 		}

@@ -22,10 +22,10 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Swap replaces the store's files with those that [forensics.Dir.Rebuild] wrote to made, which is only read. It
+// Swap replaces the store's files with those that [rebuild.Run] wrote to made, which is only read. It
 // replaces each structure that made contains: queues, index, state table, redo log, timer files, checkpoint. A partial rebuild
 // replaces only its topic, queue or range. Sound queues whose messages have all expired stay, and every queue keeps its end. An interrupted rebuild
-// is refused with [forensics.ErrInterrupted].
+// is refused with [rebuild.ErrInterrupted].
 func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error) {
 	if err := r.checkPlain(); err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ type queueSwap struct {
 
 // swapQueues is swapFiles for queues. It also lists the lost messages and keeps the ends.
 func (p *plan) swapQueues(ctx context.Context, made mappedfile.FS, part rebuild.RebuiltPart, old, fresh []string) error {
-	segs, _, logErr := p.dir.Segments(ignore)
+	segs, _, logErr := p.dir.Segments(finding.Ignore)
 	size, sizeErr := sizeOf(made, fresh[0])
 	rebuilt, err := read.Open(readfs.Of(made))
 	if err := errors.Join(logErr, sizeErr, err); err != nil {
@@ -151,7 +151,7 @@ func (s *queueSwap) emptiedQueues(ctx context.Context, old []string, size int64)
 
 // hasMessage reports whether a queue has a message at or after a physical offset.
 func (p *plan) hasMessage(ctx context.Context, d *read.Dir, queue read.QueueFilter, physical int64) bool {
-	for u, err := range d.Queues(ctx, queue, ignore) {
+	for u, err := range d.Queues(ctx, queue, finding.Ignore) {
 		p.err = errors.Join(p.err, err)
 		if !u.IsFiller() && u.PhysicalOffset >= physical {
 			return true
@@ -182,7 +182,7 @@ func (s *queueSwap) findLost(ctx context.Context) error {
 	var next func() (read.QueueUnit, error, bool)
 	more, stop := false, func() {}
 	defer func() { stop() }()
-	for u, err := range s.dir.Queues(ctx, s.filter, ignore) {
+	for u, err := range s.dir.Queues(ctx, s.filter, finding.Ignore) {
 		expired := len(s.segs) > 0 && u.PhysicalOffset < s.segs[0].Start
 		if err != nil || u.IsFiller() || u.Batch != nil || expired {
 			continue
@@ -190,7 +190,7 @@ func (s *queueSwap) findLost(ctx context.Context) error {
 		if queueOf(u) != queueOf(last) {
 			stop()
 			id := u.QueueID
-			next, stop = iter.Pull2(s.rebuilt.Queues(ctx, read.QueueFilter{Topic: u.Topic, Queue: &id}, ignore))
+			next, stop = iter.Pull2(s.rebuilt.Queues(ctx, read.QueueFilter{Topic: u.Topic, Queue: &id}, finding.Ignore))
 			have, more = read.QueueUnit{Index: -1}, true
 		}
 		last = u
@@ -215,7 +215,7 @@ func (s *queueSwap) findLost(ctx context.Context) error {
 // isLeftOut reports whether the rebuild has left out the record of a unit. Either another record has taken its queue offset,
 // or it is damaged and the unit lies past the end of the rebuilt queue.
 func (s *queueSwap) isLeftOut(u read.QueueUnit, pastEnd bool) bool {
-	r, ok, err := s.dir.RecordAt(u.PhysicalOffset, ignore)
+	r, ok, err := s.dir.RecordAt(u.PhysicalOffset, finding.Ignore)
 	if !ok || err != nil || r.Size != u.Size {
 		return false
 	}
@@ -263,7 +263,7 @@ func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part rebuild
 	}
 	var unit [consumequeue.UnitSize]byte
 	placed, begun := "", ""
-	for u, err := range dir.Queues(ctx, read.QueueFilter{}, ignore) {
+	for u, err := range dir.Queues(ctx, read.QueueFilter{}, finding.Ignore) {
 		if err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -35,7 +36,7 @@ func (s *queueSwap) keepEnds(ctx context.Context) error {
 	var queue names.Queue
 	var have read.QueueUnit
 	unsure := map[names.Queue]read.QueueUnit{} // the last unit of a queue whose record is lost, unless the unit is stale
-	for u, err := range s.dir.Queues(ctx, s.filter, ignore) {
+	for u, err := range s.dir.Queues(ctx, s.filter, finding.Ignore) {
 		if queueOf(u) != queue {
 			queue, have = queueOf(u), last[queueOf(u)]
 		}
@@ -68,7 +69,7 @@ func (s *queueSwap) keepEnds(ctx context.Context) error {
 // lastRebuilt returns the last unit of each rebuilt queue, and a physical offset that the log is known to reach.
 func (s *queueSwap) lastRebuilt(ctx context.Context) (last map[names.Queue]read.QueueUnit, logEnd int64, _ error) {
 	last, logEnd = map[names.Queue]read.QueueUnit{}, s.segs[len(s.segs)-1].Start
-	for u, err := range s.rebuilt.Queues(ctx, s.filter, ignore) {
+	for u, err := range s.rebuilt.Queues(ctx, s.filter, finding.Ignore) {
 		if err != nil {
 			return nil, 0, err
 		}
@@ -86,7 +87,7 @@ func (s *queueSwap) liesInRecord(ctx context.Context, physical int64) (bool, err
 	if i < 0 {
 		return false, nil
 	}
-	for r, err := range s.dir.Log(ctx, read.LogRange{From: s.segs[i].Start, To: physical + 1}, ignore) {
+	for r, err := range s.dir.Log(ctx, read.LogRange{From: s.segs[i].Start, To: physical + 1}, finding.Ignore) {
 		if err != nil || physical < r.PhysicalOffset+int64(r.Size) {
 			return r.Damaged == "" && !derive.StandsForLoss(&r.Record), err
 		}

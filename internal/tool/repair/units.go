@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -87,7 +88,7 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 	}
 	log := ends.LogShape{Start: p.log().Start(), End: l.logEnd, SegmentSize: p.segmentSize}
 	e := &queueEditor{plan: p, loss: l, log: log, readTo: derive.ReadOffsets(offsets), saved: saved}
-	for u, err := range p.dir.Queues(ctx, read.QueueFilter{}, ignore) {
+	for u, err := range p.dir.Queues(ctx, read.QueueFilter{}, finding.Ignore) {
 		if err != nil {
 			return err
 		}
@@ -105,7 +106,7 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 
 // findLostPrepared lists the lost messages of open transactions in the state table, which are in no queue.
 func (p *plan) findLostPrepared(ctx context.Context, l loss) error {
-	for s, err := range transactions.StateTable(ctx, p.dir, ignore) {
+	for s, err := range transactions.StateTable(ctx, p.dir, finding.Ignore) {
 		if err != nil {
 			return err
 		}

@@ -127,7 +127,7 @@ func (f *benchFlags) validate(dir string) error {
 }
 
 func runBench(ctx context.Context, a *cli.App, dir string, f *benchFlags) error {
-	if err := errors.Join(f.validate(dir), stores.CheckUnused(a, dir, nil)); err != nil {
+	if err := errors.Join(f.validate(dir), stores.CheckUnused(a, dir, &rocketstore.Options{})); err != nil {
 		return err
 	}
 	cases, err := bench.Select(&f.options, f.cases...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/bench"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
@@ -95,7 +96,7 @@ func runWorkload(ctx context.Context, a *cli.App, f *trafficFlags, dir string, m
 	if f.save != "" {
 		return p.Save(f.save)
 	}
-	if err := errors.Join(p.Fits(f.options.SegmentSize), stores.CheckUnused(a, dir, nil)); err != nil {
+	if err := errors.Join(p.Fits(f.options.SegmentSize), stores.CheckUnused(a, dir, &rocketstore.Options{})); err != nil {
 		return err
 	}
 	// The cases read a copy, because the user's file may be a pipe or may be edited during the run.

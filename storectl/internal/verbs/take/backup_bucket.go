@@ -93,7 +93,7 @@ func printRanges(a *cli.App, histories []backups.History) error {
 	t := a.Table(cli.Left("KIND", 7), cli.Left("SINCE", 24), cli.Left("UNTIL", 24), cli.Right("FROM", 14), cli.Right("TO", 14),
 		cli.Left("HISTORY", idWidth), cli.Left("WRITER", 0))
 	for _, h := range histories {
-		var writer backups.Writer
+		var writer history.Writer
 		if len(h.Writers) > 0 {
 			writer = h.Writers[0]
 		}
@@ -109,23 +109,23 @@ func printRanges(a *cli.App, histories []backups.History) error {
 func rangeRows(h backups.History) (rows []rangeRow) {
 	writers := []writerRow{}
 	for _, w := range h.Writers {
-		writers = append(writers, writerRow{w.Store, w.Place, millisOf(w.Since), millisOf(w.Until)})
+		writers = append(writers, writerRow{w.Store, w.Place, w.Since, w.Until})
 	}
-	add := func(kind string, r backups.Range) {
-		rows = append(rows, rangeRow{h.ID, kind, millisOf(r.Since), millisOf(r.Until), r.From, r.To, writers})
+	add := func(kind string, r history.Span) {
+		rows = append(rows, rangeRow{h.ID, kind, max(0, r.Oldest), max(0, r.Time), r.From, r.To, writers})
 	}
 	for _, r := range h.Ranges {
 		if r.Partial {
-			add("partial", r)
+			add("partial", r.Span)
 		} else {
-			add("whole", r)
+			add("whole", r.Span)
 		}
 	}
 	for _, r := range h.Gaps {
 		add("gap", r)
 	}
 	for _, part := range h.Locked {
-		add("locked", part.Range)
+		add("locked", part.Span)
 	}
 	slices.SortStableFunc(rows, func(a, b rangeRow) int { return cmp.Compare(a.From, b.From) })
 	return rows
@@ -137,7 +137,7 @@ func reportHistories(a *cli.App, histories []backups.History) {
 	for _, h := range histories {
 		for i := 1; i < len(h.Writers); i++ {
 			a.Remark(fmt.Sprintf("the writer of history %s changed at %s from %v to %v",
-				h.ID, cli.Clock(millisOf(h.Writers[i-1].Since)), h.Writers[i], h.Writers[i-1]))
+				h.ID, cli.Clock(h.Writers[i-1].Since), h.Writers[i], h.Writers[i-1]))
 		}
 		if len(rangeRows(h)) == 0 {
 			a.Remark("the backup has the settings of a store, but no record")
@@ -146,7 +146,7 @@ func reportHistories(a *cli.App, histories []backups.History) {
 			a.Raise(cli.StatusFindings)
 		}
 		for _, part := range h.Locked {
-			a.Trouble(part.Err)
+			a.Trouble(part.Err())
 		}
 		frozen = append(frozen, h.Frozen...)
 	}
