@@ -50,7 +50,7 @@ type Options struct {
 	knownIP      netip.Addr // what AdvertisedIP resolved to when a member started
 	// HA makes Start listen on HAPort, where slaves and live copies read the whole log. If the port is taken, Start logs
 	// a warning and continues. With ACL, Hooks.Before or enforced TLS, it opens only if HAProtection or HAAllowed is set.
-	// Outside a group, either of those also asks for the port. Setting: haEnable, which defaults to true if brokerRole or
+	// Outside a group, each of those two also asks for the port. Setting: haEnable, which defaults to true if brokerRole or
 	// haListenPort is set.
 	HA   bool
 	noHA bool // haEnable=false, or the port could not be opened

@@ -32,7 +32,7 @@ const (
 )
 
 // dispatcher is the default [trace.Dispatcher]. It batches events and sends them with its own producer. Append
-// never blocks. Contexts that cannot be sent are discarded and counted.
+// never blocks. Events that cannot be sent are discarded and counted.
 type dispatcher struct {
 	topic    string
 	log      *slog.Logger
