@@ -25,6 +25,9 @@ var ErrClosed = client.ErrClosed
 // ClientOptions say how a client connects.
 type ClientOptions = network.ClientOptions
 
+// Credentials are the account in [ClientOptions].
+type Credentials = network.Credentials
+
 // From selects where a group starts in a queue for which it has no stored offset. The zero value means [FromFirst].
 type From int
 

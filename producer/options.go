@@ -24,6 +24,9 @@ import (
 // ClientOptions say how a client connects.
 type ClientOptions = network.ClientOptions
 
+// Credentials are the account in [ClientOptions].
+type Credentials = network.Credentials
+
 // Queue names one queue of a topic on one broker.
 type Queue = network.Queue
 

@@ -25,9 +25,10 @@ type Parts struct {
 	Tx         *Transactions // nil: the store has no state table
 	Derive     *Deriver
 	Checkpoint Checkpoint
-	Damaged    error             // what was wrong with the checkpoint, or nil
-	Unclean    bool              // the abort file was there
-	Hint       *derive.Positions // nil: none
+	Damaged    error // what was wrong with the checkpoint, or nil
+	Unclean    bool  // the abort file was there
+	// Hint holds the positions of the last clean stop or checkpoint, or nil. [Start] reads them from the store's marker.
+	Hint *derive.Positions
 	// SizeUnsure is true if the segment size comes from a single file, which may have been cut short.
 	SizeUnsure bool
 	// Progress is set by [github.com/rocketstore/rocketstore.Open], which has loaded the offsets already. Other callers leave

@@ -18,7 +18,7 @@ func build(t *testing.T, input string) (*rocketstore.Store, Result, error) {
 	records, err := NewSpool(t.Context(), strings.NewReader(input), t.TempDir())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, records.Close()) }()
-	s, err := rocketstore.Open(t.TempDir(), &rocketstore.Options{SegmentSize: 65536, QueueSegmentSize: 1000, IndexSlots: 20, IndexEntries: 40})
+	s, err := rocketstore.Open(t.TempDir(), &rocketstore.Options{SegmentSize: 65536, QueueSegmentSize: 1000, IndexSlots: 20, IndexEntries: 40, HoldDelayed: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close(context.Background())) })
 	done, err := Build(t.Context(), s, 65536, records)
