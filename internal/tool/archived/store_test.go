@@ -109,7 +109,8 @@ func TestAnImportKeepsACompactedTopic(t *testing.T) {
 	spool, err := transfer.NewSpool(t.Context(), &lines, golden.TempDir(t))
 	require.NoError(t, err)
 	source, target := run(t, s.Path("."), nil), run(t, golden.TempDir(t), &rocketstore.Options{
-		SegmentSize: 1 << 16, QueueSegmentSize: 4000, NoIndex: true, Compaction: rocketstore.Compaction{SegmentSize: 1 << 16, QueueSegmentSize: 4600},
+		SegmentSize: 1 << 16, QueueSegmentSize: 4000, NoIndex: true, HoldDelayed: true,
+		Compaction: rocketstore.Compaction{SegmentSize: 1 << 16, QueueSegmentSize: 4600},
 	})
 	done, err := transfer.Build(t.Context(), target, 1<<16, spool)
 	require.NoError(t, errors.Join(err, spool.Close(), source.Compact(t.Context(), "AmberPrices"), target.Compact(t.Context(), "AmberPrices")))
