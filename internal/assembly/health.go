@@ -43,7 +43,7 @@ func (s *Store) CheckAcceptsPuts() error {
 	if err := s.checkRefuseRatio(); err != nil {
 		return err
 	}
-	if err := s.reserve.Admit(); err != nil && s.Mode() != Member { // a group decides by its majority
+	if err := s.reserve.Admit(); err != nil && !s.Mode().isMember() { // a group decides by its majority
 		return s.retention.Explain(err)
 	}
 	return nil

@@ -37,7 +37,7 @@ func (s *Store) boundLogStart(m *ownfile.Marker) {
 		return
 	}
 	start, _ := s.log.Bounds()
-	mayCopy := s.Mode().Holds() || s.Mode() == Member
+	mayCopy := s.Mode().Holds() || s.Mode().isMember()
 	if mayCopy && m.Clean.Dispatched <= start && s.checkpoints.startsBy == 0 {
 		return // an empty copy begins wherever its master's log does
 	}

@@ -98,7 +98,7 @@ func (m *member) propose(ctx context.Context, c *change.Change) error {
 
 // ShareOffsets returns nil once any later leader would have the present consumer offsets.
 func (s *Store) ShareOffsets() error {
-	if s.Mode() != Member {
+	if !s.Mode().isMember() {
 		return nil
 	}
 	return s.member.ShareOffsets()
@@ -106,7 +106,7 @@ func (s *Store) ShareOffsets() error {
 
 // allowExpiry returns nil once the log before a physical offset may be deleted.
 func (s *Store) allowExpiry(before int64) error {
-	if s.Mode() != Member {
+	if !s.Mode().isMember() {
 		return nil
 	}
 	if err := s.member.Expire(before); err != nil {

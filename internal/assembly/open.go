@@ -57,7 +57,7 @@ func Open(ctx context.Context, dir string, o *Options) (*Store, error) {
 		return nil, err
 	}
 	defer badnews.Flush(opts.Logger)
-	if opts.Mode != Member { // a member gets its messages from its group
+	if !opts.Mode.isMember() { // a member gets its messages from its group
 		start := offsite.Start{Backup: opts.Backup, Waiter: opts.waiter(dir)}
 		if err := start.Prepare(ctx); err != nil {
 			return nil, err
@@ -109,7 +109,7 @@ func newOpener(dir string, opts Options, try *attempt) *opener {
 		s.dir = dir
 	}
 	s.setMode(opts.Mode)
-	if opts.Mode == Member {
+	if opts.Mode.isMember() {
 		s.member = &member{Replicator: opts.Group, terms: make(chan func(context.Context))}
 	}
 	return s
@@ -159,7 +159,7 @@ func (s *opener) review(ctx context.Context) error {
 	if err := s.services.review(ctx, s.unsettled()); err != nil || s.Mode().OnlyReads() {
 		return err
 	}
-	if s.Mode() == Member { // a member gets batches that it has not committed
+	if s.Mode().isMember() { // a member gets batches that it has not committed
 		s.progress.SignNext()
 	}
 	if s.replayPostponed() {
@@ -203,7 +203,7 @@ func (s *Store) start() {
 	s.background.Go(func() { s.dispatch.Run(ctx) })
 	s.background.Go(func() { s.checkpoints.run(ctx) })
 	s.background.Go(func() { s.watchLog(ctx) })
-	if s.Mode() == Member {
+	if s.Mode().isMember() {
 		s.startMember(ctx)
 	} else {
 		s.jobs.Begin(ctx)

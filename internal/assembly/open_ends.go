@@ -18,7 +18,7 @@ import (
 
 // loadEnds makes the queues continue where the table says, and their files show that.
 func (s *opener) loadEnds() error {
-	if s.Mode() == Member { // a member's group says where the queues continue
+	if s.Mode().isMember() { // a member's group says where the queues continue
 		return nil
 	}
 	s.ends.Apply(s.queues)
@@ -43,7 +43,7 @@ func unlessDiskFull(err error) error {
 // reviewEnds makes the queues continue after what the archives hold, and applies the rule for groups that are past the end.
 // A member is left alone: its lost messages come back from its group, with their old offsets.
 func (s *opener) reviewEnds() error {
-	if s.Mode() == Member || belongsToGroup(s.fsys) {
+	if s.Mode().isMember() || belongsToGroup(s.fsys) {
 		return nil
 	}
 	for q, end := range s.compactor.Ends() {

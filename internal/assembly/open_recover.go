@@ -115,7 +115,7 @@ func (s *opener) createWriter() {
 	s.writer.Empty.Store(s.report.LogEnd == s.report.LogStart)
 	s.maxMessageSize.Store(s.opts.MaxMessageSize)
 	s.encoder.MaxRun, s.encoder.MaxBatch = s.shape.segment-commitlog.BlankSize, batchlog.MaxBytes
-	if s.Mode() == Member {
+	if s.Mode().isMember() {
 		s.encoder.MaxRun, s.encoder.MaxBatch = min(s.encoder.MaxRun, maxReplicatedRun), maxReplicatedRun
 		s.writer.Propose = s.member.propose
 	}

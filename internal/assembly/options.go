@@ -98,8 +98,8 @@ func (o *Options) withDefaults() (Options, error) {
 	if c.Backup != nil && c.Mode.OnlyReads() {
 		errs = append(errs, errors.New("rocketstore: Backup needs a store that is not ReadOnly; use its method Upload or Follow"))
 	}
-	if c.Group != nil && c.Mode != Writer {
-		errs = append(errs, errors.New("rocketstore: a member of a group cannot have ReadOnly or HoldDelayed; its group decides what it writes"))
+	if c.Group != nil && c.Mode.OnlyReads() {
+		errs = append(errs, errors.New("rocketstore: a member of a group cannot be ReadOnly; open its directory alone to read it"))
 	}
 	if f := c.ConsumerOffsetsFile; f != "" && f != config.ConsumerOffsetsFile && f != config.LMQOffsetsFile {
 		errs = append(errs, fmt.Errorf("rocketstore: ConsumerOffsetsFile is %q, want %s or %s", f, config.ConsumerOffsetsFile, config.LMQOffsetsFile))
@@ -111,6 +111,9 @@ func (o *Options) withDefaults() (Options, error) {
 	errs = append(errs, c.checkNumbers()...)
 	if c.Group != nil {
 		c.Mode, c.Sync, c.Write = Member, commitlog.SyncInterval, mappedfile.Pwrite
+		if o.Mode.Holds() {
+			c.Mode = HeldMember
+		}
 	}
 	return c, remedy.WrongOptions(errors.Join(errs...))
 }

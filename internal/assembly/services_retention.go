@@ -179,7 +179,7 @@ func (s *Store) SetRetention(ctx context.Context, r retention.Rules) error {
 	if err := cmp.Or(s.CheckOpenForWriting(), ctx.Err(), remedy.WrongOptions(errors.Join(errs...)), checkMaxDisk(r.MaxDisk, s.sizes())); err != nil {
 		return err
 	}
-	if s.Mode() == Member {
+	if s.Mode().isMember() {
 		rules.Usage = s.retention.Rules().Usage // it knows the disks of all members
 	}
 	return s.retention.Change(ctx, &rules, func(old *retention.Rules) error {

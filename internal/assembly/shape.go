@@ -289,7 +289,7 @@ func (s *opener) checkIndex(asked, shown, saved index.Shape, file string) error 
 
 // checkPlaces refuses a store in which a file or folder has been replaced by something of another type.
 func (s *opener) checkPlaces(fsys mappedfile.FS) error {
-	if s.Mode() != Member && belongsToGroup(fsys) {
+	if !s.Mode().isMember() && belongsToGroup(fsys) {
 		return ErrMember
 	}
 	files := []string{

@@ -54,7 +54,7 @@ func (s *Store) editTopics(edit func(*config.Topics) bool) error {
 
 // loadTable fills an empty table with what was last saved.
 func (s *Store) loadTable(t config.Table) error {
-	if s.Mode() == Member {
+	if s.Mode().isMember() {
 		return s.member.LoadTable(t)
 	}
 	_, err := config.Load(s.fsys, t)
@@ -63,11 +63,11 @@ func (s *Store) loadTable(t config.Table) error {
 
 // writeTable replaces a file of config/.
 func (s *Store) writeTable(t config.Table) error {
-	if s.Mode() == Member {
+	if s.Mode().isMember() {
 		return s.member.SaveTable(t)
 	}
 	return s.saveState(func() error { return config.SaveChanges(s.fsys, t) })
 }
 
 // sharesTables reports whether others than the store may write the tables of config/.
-func (s *Store) sharesTables() bool { return s.Mode() == Member || len(s.opts.Tables) > 0 }
+func (s *Store) sharesTables() bool { return s.Mode().isMember() || len(s.opts.Tables) > 0 }

@@ -107,7 +107,7 @@ func (s *Store) WaitQueueWritten(ctx context.Context, k names.Queue) error {
 
 // waitDurable blocks until no power cut can take the record at a physical offset, or a part of its batch.
 func (s *Store) waitDurable(ctx context.Context, offset int64) error {
-	if s.Mode() == Member { // its log holds only what a majority has on its disks
+	if s.Mode().isMember() { // its log holds only what a majority has on its disks
 		if _, end := s.log.Bounds(); offset < 0 || offset >= end {
 			return fmt.Errorf("%w: the log of this member ends at %d", mappedfile.ErrOutOfRange, end)
 		}

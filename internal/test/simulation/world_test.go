@@ -352,7 +352,7 @@ func (w *world) checkMarkerKept() {
 }
 
 func (w *world) openStore() (err error) {
-	if !w.whole || !w.oneIn(4) || w.opts.HoldDelayed { // a member cannot have that option
+	if !w.whole || !w.oneIn(4) {
 		w.store, err = rocketstore.OpenContext(w.ctx, "", &w.opts)
 		if w.opts.Sync == rocketstore.SyncGroup {
 			w.syncing.Store(w.store)

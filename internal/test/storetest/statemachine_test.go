@@ -183,10 +183,8 @@ func TestAMemberChecksOnlyWhileItLeadsAndIsOpen(t *testing.T) {
 	})
 }
 
-func TestAMemberRefusesTheOptionsOfOtherModes(t *testing.T) {
-	for _, o := range []*rocketstore.Options{{FS: memfs.New(), HoldDelayed: true}, {FS: memfs.New(), ReadOnly: true}} {
-		_, err := grouptest.Open(t.Context(), "", o, &agreeingGroup{})
-		require.ErrorIs(t, err, rocketstore.ErrOptions)
-		require.ErrorContains(t, err, "a member of a group cannot have ReadOnly or HoldDelayed")
-	}
+func TestAMemberCannotBeReadOnly(t *testing.T) {
+	_, err := grouptest.Open(t.Context(), "", &rocketstore.Options{FS: memfs.New(), ReadOnly: true}, &agreeingGroup{})
+	require.ErrorIs(t, err, rocketstore.ErrOptions)
+	require.ErrorContains(t, err, "a member of a group cannot be ReadOnly")
 }

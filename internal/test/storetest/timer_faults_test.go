@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -45,10 +46,15 @@ func TestTimerThatAnOpeningSkipsIsNoLongerCounted(t *testing.T) {
 	})
 }
 
-func TestAStoreThatHoldsTimersKeepsAnOverdueOne(t *testing.T) {
+func TestMemberThatHoldsTimersKeepsAnOverdueOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true, HoldDelayed: true})
+		g := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}
+		var err error
+		g.machine, err = grouptest.Open(t.Context(), "", &rocketstore.Options{
+			FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true, HoldDelayed: true,
+		}, g)
 		require.NoError(t, err)
+		s := (*rocketstore.Store)(g.machine)
 		defer func() { require.NoError(t, s.Close(context.Background())) }()
 		for range 2 {
 			_, err := s.Put(t.Context(), with(&message.Message{Topic: "T", Body: make([]byte, 2500)}, message.PropertyTimerDelayMillis, "1"))

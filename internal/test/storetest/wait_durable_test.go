@@ -194,9 +194,7 @@ func TestWaitDurableOnAReplicaNeedsTheWholeBatch(t *testing.T) {
 func TestWaitDurableInAGroupNeedsNoSync(t *testing.T) {
 	g := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}
 	var err error
-	o := neverSyncing(memfs.New())
-	o.HoldDelayed = false
-	g.machine, err = grouptest.Open(t.Context(), "", o, g)
+	g.machine, err = grouptest.Open(t.Context(), "", neverSyncing(memfs.New()), g)
 	require.NoError(t, err)
 	s := (*rocketstore.Store)(g.machine)
 	require.ErrorIs(t, s.WaitDurable(t.Context(), 0), mappedfile.ErrOutOfRange)
