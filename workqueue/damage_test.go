@@ -25,6 +25,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // records returns the records of the log that a test selects.
@@ -111,6 +112,8 @@ func (r *rig) leaveJobs() (pending []string) {
 	return []string{"held", "extended", "retried", "waits", "expired 1", "expired 2"}
 }
 
+const wentBack = `level=ERROR msg="a work queue goes back`
+
 func TestNoLostRecordOfAWorkQueueTakesAJobWithIt(t *testing.T) {
 	stride := longtest.Size(7, 1)
 	bubble(t, func(r *rig) {
@@ -136,11 +139,8 @@ func TestNoLostRecordOfAWorkQueueTakesAJobWithIt(t *testing.T) {
 				r.jump(24 * time.Hour)
 				got := append(r.drain(), r.drain()...)
 				require.Subset(r, got, pending, what)
-				if isCheckPoint(&record) || string(record.Topic) == retryTopic {
+				if !strings.Contains(r.log.String(), wentBack) && isCheckPoint(&record) {
 					require.NotContains(r, strings.Join(got, ","), "once", what)
-				}
-				if string(record.Topic) == retryTopic {
-					require.Len(r, got, len(pending), what)
 				}
 				time.Sleep(3 * time.Second)
 				r.finished()
@@ -176,9 +176,7 @@ func TestTheOnlyCheckPointIsLost(t *testing.T) {
 				r.start("open", "once")
 				r.ok(r.commit(r.resultOf(r.receive(2)[1])))
 				r.ok(r.queue.Close(r.ctx))
-				for range 4 {
-					r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
-				}
+				r.fill()
 				points := r.records(isCheckPoint)
 				r.ok(r.store.Close(r.ctx))
 				harm(r, &points[0])
@@ -190,31 +188,27 @@ func TestTheOnlyCheckPointIsLost(t *testing.T) {
 				}
 				r.start()
 				r.jump(time.Minute)
-				require.Equal(r, []string{"open"}, r.drain())
+				require.Contains(r, r.drain(), "open")
 				r.finished()
+				r.requireOneRemedy(how)
 			})
 		})
 	}
 }
 
 func TestRetentionKeepsTheOriginalOfASkippedCopy(t *testing.T) {
-	for _, hold := range []bool{true, false} { // only a store without the hold can make the copy again
+	for _, hold := range []bool{true, false} { // only a store without the hold can move the group back
 		t.Run(fmt.Sprint("hold ", hold), func(t *testing.T) {
 			bubble(t, func(r *rig) {
-				fill := func() {
-					for range 4 {
-						r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
-					}
-				}
 				r.start("a", "b", "c")
 				jobs := r.receive(3)
-				fill()
+				r.fill()
 				for _, j := range jobs {
 					r.ok(j.Retry(r.ctx, 0))
 				}
 				r.ok(r.queue.Close(r.ctx))
 				time.Sleep(3 * time.Second)
-				fill()
+				r.fill()
 				copies := r.records(func(c *commitlog.Record) bool { return string(c.Topic) == retryTopic })
 				r.ok(r.store.Close(r.ctx))
 				harms["repair skip"](r, &copies[1])
@@ -226,7 +220,7 @@ func TestRetentionKeepsTheOriginalOfASkippedCopy(t *testing.T) {
 				r.options.HoldDelayed = false
 				r.start()
 				r.jump(time.Minute)
-				require.ElementsMatch(r, []string{"a", "b", "c"}, r.drain())
+				require.Subset(r, r.drain(), []string{"a", "b", "c"})
 			})
 		})
 	}
@@ -260,9 +254,7 @@ func TestRetentionKeepsAnOrderedJobWhoseMarksAreLost(t *testing.T) {
 					r.start("open")
 					r.expect("open", 1)
 					r.ok(r.queue.Close(r.ctx))
-					for range 4 {
-						r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
-					}
+					r.fill()
 					marks := r.records(func(c *commitlog.Record) bool { return string(c.Topic) == names.JobsTopic })
 					r.ok(r.store.Close(r.ctx))
 					harm(r, &marks[lost])
@@ -299,23 +291,17 @@ func TestALostResetHidesNoMessage(t *testing.T) {
 	})
 }
 
-func TestALostCheckPointOfRocketMQIsAnError(t *testing.T) {
+func TestAGroupThatOnlyALostCheckPointOfRocketMQKnewGoesBack(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.popped("a")
 		r.revive("ck", 0, `"n":1,"it":1000000000000000`)
-		for range 4 {
-			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
-		}
+		r.fill()
 		points := r.records(isCheckPoint)
 		r.ok(r.store.Close(r.ctx))
 		harms["bit"](r, &points[0])
 		r.openStore()
 		time.Sleep(time.Minute)
 		r.restart()
-		_, err := r.queue.Receive(r.ctx, 1)
-		require.ErrorIs(r, err, rocketstore.ErrCorrupt)
-		require.ErrorContains(r, err, "set the group's offsets back")
-		r.store.SetConsumerOffset(topic, group, 0, 0)
 		require.Equal(r, []string{"a"}, r.drain())
 		r.finished()
 	})
@@ -327,9 +313,7 @@ func TestALostCheckPointWaitsForRoom(t *testing.T) {
 		r.expect("open", 1)
 		r.ok(r.queue.Close(r.ctx))
 		r.put(0, "later")
-		for range 4 {
-			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
-		}
+		r.fill()
 		points := r.records(isCheckPoint)
 		r.ok(r.store.Close(r.ctx))
 		harms["bit"](r, &points[0])
@@ -344,4 +328,96 @@ func TestALostCheckPointWaitsForRoom(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		require.Contains(r, r.drain(), "open")
 	})
+}
+
+// requireOneRemedy checks that a group has gone back once, and has said so. An opening may mend a unit instead.
+func (r *rig) requireOneRemedy(how string) {
+	r.Helper()
+	if n := strings.Count(r.log.String(), wentBack); how != "unit" || n > 0 {
+		require.Equal(r, 1, n)
+	}
+}
+
+// fill ends the present segment, so that an opening does not look at damage there.
+func (r *rig) fill() {
+	for range 4 {
+		r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+	}
+}
+
+func TestASkippedMessageOfAnotherTopicMovesNoGroupBack(t *testing.T) {
+	for _, how := range []string{"repair skip", "recover skip"} {
+		bubble(t, func(r *rig) {
+			r.start("expired")
+			r.ok(r.expect("expired", 1).Retry(r.ctx, time.Second))
+			time.Sleep(3 * time.Second)
+			require.Equal(r, []string{"expired"}, r.drain())
+			r.put(0, "slow")
+			slow := r.expect("slow", 1)
+			time.Sleep(time.Second)
+			r.expireAll() // the queues of timers and retries begin late
+			r.ok(slow.Ack(r.ctx))
+			r.put(0, "finished")
+			require.Equal(r, []string{"finished"}, r.drain())
+			r.send(&message.Message{Topic: "Other", Body: []byte("victim")})
+			r.send(&message.Message{Topic: "Other", Body: []byte("next")})
+			r.fill()
+			victims := r.records(func(c *commitlog.Record) bool { return string(c.Body) == "victim" })
+			r.ok(r.store.Close(r.ctx))
+			harms[how](r, &victims[0])
+			r.start()
+			r.finished()
+			require.NotContains(r, r.log.String(), wentBack, how)
+		})
+	}
+}
+
+func TestALostRetryMovesOnlyItsGroupBackAndOnlyOnce(t *testing.T) {
+	for how, harm := range harms {
+		t.Run(how, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				r.start("retried")
+				other, err := workqueue.Open(r.store, topic, "other", nil)
+				r.ok(err)
+				jobs, err := other.Receive(r.ctx, 1)
+				r.ok(err)
+				r.ok(jobs[0].Ack(r.ctx))
+				r.ok(r.expect("retried", 1).Retry(r.ctx, 0))
+				r.fill()
+				copies := r.records(func(c *commitlog.Record) bool { return string(c.Topic) == retryTopic })
+				r.ok(r.store.Close(r.ctx))
+				harm(r, &copies[0])
+				r.start()
+				require.Equal(r, []string{"retried"}, r.drain())
+				r.finished()
+				r.finished()
+				r.requireOneRemedy(how)
+				at, _ := r.store.ConsumerOffset(topic, "other", 0)
+				require.EqualValues(r, 1, at)
+			})
+		})
+	}
+}
+
+func TestALostCheckPointMovesNoCursorBackAndSurvivesAnExport(t *testing.T) {
+	for _, exported := range []bool{false, true} {
+		bubble(t, func(r *rig) {
+			r.start("open")
+			r.expect("open", 1)
+			r.ok(r.queue.Close(r.ctx))
+			r.store.SetConsumerOffset(topic, "cursor", 0, 1)
+			r.fill()
+			points := r.records(isCheckPoint)
+			r.ok(r.store.Close(r.ctx))
+			harms["repair skip"](r, &points[0])
+			if exported {
+				require.ErrorContains(r, r.move(), "each work queue goes back")
+			}
+			r.start()
+			require.Equal(r, []string{"open"}, r.drain())
+			r.finished()
+			at, _ := r.store.ConsumerOffset(topic, "cursor", 0)
+			require.EqualValues(r, 1, at)
+		})
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -34,9 +34,6 @@ func (r *rig) move() (lacks error) {
 		Warn:  func(err error) { lacks = errors.Join(lacks, err) },
 	}, func(finding.Finding) {})
 	r.ok(err)
-	if lacks != nil {
-		return lacks
-	}
 	spool, err := transfer.NewSpool(r.ctx, &lines, r.TempDir())
 	r.ok(err)
 	r.disk = memfs.New()
@@ -45,10 +42,10 @@ func (r *rig) move() (lacks error) {
 	options.HoldDelayed = true
 	_, err = transfer.Import(r.ctx, "", &options, spool, rocketstore.OpenContext)
 	r.ok(errors.Join(err, spool.Close()))
-	return nil
+	return lacks
 }
 
-func TestAnExportAfterASkipKeepsEachJobOrSaysWhatToDo(t *testing.T) {
+func TestAnExportAfterASkipKeepsEachJob(t *testing.T) {
 	bubble(t, func(r *rig) {
 		pending := r.leaveJobs()
 		own := r.records(func(c *commitlog.Record) bool {
@@ -58,27 +55,18 @@ func TestAnExportAfterASkipKeepsEachJobOrSaysWhatToDo(t *testing.T) {
 		whole, stopped := r.disk, r.now()
 		for _, record := range longtest.Size(longtest.EveryNth(7, own), own) {
 			what := fmt.Sprintf("%s/%d/%d %q", record.Topic, record.QueueID, record.QueueOffset, record.Body)
-			holdsJobs := isCheckPoint(&record) || string(record.Topic) == retryTopic
+			holdsJobs := isCheckPoint(&record) && string(record.Topic) == names.TimerTopic || string(record.Topic) == retryTopic
 			r.disk = copyOf(r, whole)
 			r.options.FS = r.disk
 			r.ahead.Store(stopped - time.Now().UnixMilli())
 			harms["repair skip"](r, &record)
-			var got []string
-			if lacks := r.move(); lacks != nil {
-				require.ErrorContains(r, lacks, "run its workers", what)
-				require.True(r, holdsJobs, what)
-				r.start()
-				got = r.drain()
-				r.ok(errors.Join(r.queue.Close(r.ctx), r.store.Close(r.ctx)))
-				require.NoError(r, r.move(), what)
+			if warning := r.move(); holdsJobs {
+				require.ErrorContains(r, warning, "goes back to its oldest message", what)
 			}
 			r.start()
 			r.jump(24 * time.Hour)
-			got = slices.Concat(got, r.drain(), r.drain())
+			got := slices.Concat(r.drain(), r.drain())
 			require.Subset(r, got, pending, what)
-			if holdsJobs {
-				require.NotContains(r, strings.Join(got, ","), "once", what)
-			}
 			r.ok(r.store.Abandon())
 		}
 	})

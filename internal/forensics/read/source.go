@@ -356,6 +356,15 @@ func (q Queue) ID() int32 { return q.queue.name.ID }
 // Bounds is [Source.Bounds].
 func (q Queue) Bounds() (first, end int64) { return q.queue.first, q.queue.end }
 
+// HasExpired reports whether a queue offset before the first one still has the unit of a message.
+func (q Queue) HasExpired(at int64) bool {
+	if at >= q.queue.first {
+		return false
+	}
+	u, ok, _ := q.queue.units.Unit(at) // an unreadable unit shows nothing
+	return ok && u.Valid() && !u.IsFiller()
+}
+
 // MinFor is consumequeue.Queue.MinFor. It also returns a failure to open the queue.
 func (q Queue) MinFor(physical int64) (int64, error) {
 	at, err := q.source.minFor(q.queue, physical)

@@ -38,7 +38,7 @@ func Jobs(ctx context.Context, d *read.Dir, where pops.Where) (jobs *pops.State,
 			defer src.messages.Close()
 		}
 		if jobs, err = t.readJobs(ctx, src); err == nil && where == pops.WithLosses {
-			err = t.traceLosses(ctx, src, jobs)
+			err = jobs.FindMissing(ctx, withExpired{src}, derive.SkippedBefore(t.dir.Mapped(), src.removals.LogStart))
 		}
 		return err
 	})
@@ -148,3 +148,13 @@ func (s *jobSource) Offset(topic, group string, id int32) (int64, bool) {
 func (s *jobSource) Floor(topic string, id int32) int64 { return s.removals.Floors(topic)[id] }
 
 func (s *jobSource) DeletedAt(topic string) int64 { return s.removals.DeletedAt(topic) }
+
+// withExpired is a jobSource that tells expired messages from missing ones, as an open store does.
+type withExpired struct{ *jobSource }
+
+func (s withExpired) Unit(topic string, id int32, at int64) (consumequeue.Unit, error) {
+	if s.own.Queue(topic, id).HasExpired(at) {
+		return consumequeue.Unit{}, nil
+	}
+	return s.jobSource.Unit(topic, id, at)
+}

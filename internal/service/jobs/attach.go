@@ -11,7 +11,7 @@ import (
 func (g *group) attach(q *Queue) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.queue, g.damage, g.worked = q, g.untraced, true
+	g.queue, g.damage, g.worked = q, nil, true
 	g.markChanged()
 	g.beginOrder(q.Order())
 	for id := range g.store.Progress().GroupOffsets(g.Topic, g.Name) {

@@ -20,12 +20,14 @@ func (c *copiedJobs) entry(id backlog.ID) *atomic.Int64 {
 // add records that some jobs have copies before a physical offset.
 func (c *copiedJobs) add(ids []backlog.ID, end int64) {
 	for _, id := range ids {
-		for e := c.entry(id); ; {
-			old := e.Load()
-			if old >= end || e.CompareAndSwap(old, end) {
-				break
-			}
-		}
+		raise(c.entry(id), end)
+	}
+}
+
+// raise stores a number unless a higher one is there.
+func raise(n *atomic.Int64, to int64) {
+	for old := n.Load(); old < to && !n.CompareAndSwap(old, to); {
+		old = n.Load()
 	}
 }
 

@@ -231,27 +231,13 @@ func (e *edit) move(j *job, reject bool, lastError string) error {
 	g := e.g
 	err := g.readJob(j, &read)
 	read.lastError = cmp.Or(lastError, read.lastError)
-	isLost := g.isLostCopy(j.gq, j.offset, err)
-	if isLost {
-		j.condition = lost
-	} else if j.condition == lost {
-		j.condition = intact
-	}
-	if isLost && !reject {
-		if replaced, err := e.replaceCopy(j, err); err != nil {
-			return err
-		} else if replaced {
-			e.finish(j)
-			return nil
-		}
-	}
 	switch {
+	case isLostCopy(j.gq, err):
+		e.loseCopy(j)
+		return nil
 	case reader.IsGone(err):
 		e.finish(j)
-		mayBeGapOfCut := isLost && j.size <= 0 && !j.hasPoint() && !errors.Is(err, mappedfile.ErrCorrupt)
-		if !mayBeGapOfCut {
-			e.then(func() { g.reportLoss(j.gq, j.offset, err) })
-		}
+		e.then(func() { g.reportLoss(j.gq, j.offset, err) })
 		return nil
 	case err != nil:
 	case !reject && !g.exhausted(j):

@@ -59,7 +59,7 @@
 //
 // A group remembers its order and its limit of attempts in the table of groups; see habits.go.
 //
-// Damage to a check point or a retry copy lets its jobs come again; see lost_jobs.go.
+// Damage to a check point or a retry copy moves groups back; see damage.go.
 //
 // # What is in memory
 //

@@ -142,7 +142,7 @@ func (s *Service) editTables(files TableFiles, wanted []Listing) (entries, error
 	for k, q := range s.queues.Range {
 		wanted = append(wanted, s.listingOf(k.(pops.Key), q.(*Queue).Order().IsByQueue()))
 	}
-	slices.SortStableFunc(wanted, func(a, b Listing) int { return compareKeys(a.Key, b.Key) })
+	slices.SortStableFunc(wanted, func(a, b Listing) int { return a.Compare(b.Key) })
 	known, newTopics, newGroups := entriesOf(topics, groups), false, false
 	for _, l := range wanted {
 		for name, queues := range s.missingTopics(&known, l) {

@@ -147,7 +147,7 @@ func (g *group) works() bool { return g.worked || g.hasJobs() || g.hasRetryQueue
 // staysInPlace reports whether a job is recorded by a mark, so that the group's offset waits at it. RocketMQ's ordered pops then
 // continue there. Any other job gets a check point.
 func (g *group) staysInPlace(j *job) bool {
-	if j.hasPoint() || j.condition == lost {
+	if j.hasPoint() {
 		return false
 	}
 	return g.queue == nil || g.order.IsByQueue()

@@ -25,8 +25,7 @@ type groupTable struct {
 
 	// The turn guards these.
 	restored []pops.Mark
-	searched bool  // the losses that only a search finds are restored; see hiddenLosses
-	opening  bool  // a group is about to be opened
+	searched bool  // the losses that only a search finds are restored; see goingBack
 	prepared bool  // a group was opened in this term
 	written  int64 // physical offset after the last record of the groups that were removed
 	checked  int   // the number of groups after the last search for spent ones
@@ -184,7 +183,7 @@ func (s *Service) isTableCurrent() bool {
 	if t == nil {
 		return false
 	}
-	allRestored := t.searched && !s.unrestored.Load()
+	allRestored := t.searched && !s.awaitsRemedy()
 	return allRestored && s.leads() && !s.IsCopy()
 }
 
@@ -199,7 +198,7 @@ func (s *Service) dropSpent(groups []*group) {
 		groups = slices.Collect(maps.Values(t.all()))
 	}
 	for _, g := range groups {
-		isLast := t.size() == 1 // the upkeep of the log needs a group; see restoreJobsOf
+		isLast := t.size() == 1 // the upkeep of the log needs a group; see restoreLostJobs
 		if !isLast && g.isSpent() {
 			t.remove(g)
 			s.agenda.remove(g)
@@ -242,6 +241,7 @@ func (s *Service) dropTable(cause error) {
 			g.awaitReads()
 		}
 		s.agenda.reset()
+		s.lostAt.Store(0)
 		s.detached = true
 		if !t.isEmpty() {
 			signal(s.nudged)
@@ -254,7 +254,8 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	if !s.leads() {
 		return nil, errNotLeading
 	}
-	if err := s.awaitOwnRecords(ctx); err != nil {
+	lostAt := s.lostAt.Load()
+	if err := s.awaitOwnRecords(ctx, lostAt); err != nil {
 		return nil, err
 	}
 	found, err := s.scan(ctx, false)
@@ -265,7 +266,7 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 		found.group(k)
 	}
 	t := &groupTable{
-		byKey: map[pops.Key]*group{}, byTopic: map[string][]*group{}, byName: map[string][]*group{}, restored: found.Restored, opening: len(add) > 0,
+		byKey: map[pops.Key]*group{}, byTopic: map[string][]*group{}, byName: map[string][]*group{}, restored: found.Restored,
 	}
 	old := s.table.Load()
 	if old == nil {
@@ -295,8 +296,9 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	s.newest.Store(found.Newest)
 	s.orders.Outdate()
 	s.outdated = false
-	err = s.restoreLostJobs(ctx, t, found)
+	err = found.restoreLostJobs(ctx, t)
 	s.unrestored.Store(err != nil)
+	s.lostAt.CompareAndSwap(lostAt, 0)
 	if errors.Is(err, syscall.ENOSPC) { // workers must be able to make room
 		s.complain(err)
 		return found, nil
@@ -304,8 +306,8 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	return found, err
 }
 
-// awaitOwnRecords fails if the queues lack a record of a closed group. Reading that group from the log would lose jobs.
-func (s *Service) awaitOwnRecords(ctx context.Context) error {
+// awaitOwnRecords fails if the queues lack a record of a closed group, or the mark of a loss. Reading the log would then lose jobs.
+func (s *Service) awaitOwnRecords(ctx context.Context, lostAt int64) error {
 	t := s.table.Load()
 	if t == nil {
 		return nil
@@ -315,6 +317,10 @@ func (s *Service) awaitOwnRecords(ctx context.Context) error {
 		if g.queue == nil {
 			written = max(written, g.written)
 		}
+	}
+	if lostAt > 0 {
+		_ = s.store.AwaitSync(ctx, lostAt) // awaitRecords tells whether it has worked
+		written = max(written, lostAt)
 	}
 	return s.awaitRecords(ctx, written)
 }

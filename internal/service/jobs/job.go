@@ -71,7 +71,6 @@ type condition uint8
 const (
 	intact    condition = iota
 	oversized           // it is too large for a dead letter
-	lost                // it is a retry copy that damage has taken, and that can be made again
 	missing             // damage or retention has taken it
 	removed             // it was trimmed, deleted with its topic, or is not for the group; that is no loss
 )

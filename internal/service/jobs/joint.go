@@ -62,7 +62,7 @@ func (s *Service) nudgeIfIdle() {
 // The caller holds the turn.
 func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
 	t := s.table.Load()
-	for _, k := range slices.Compact(slices.SortedFunc(slices.Values(keys), compareKeys)) {
+	for _, k := range slices.Compact(slices.SortedFunc(slices.Values(keys), pops.Key.Compare)) {
 		if t.group(k) == nil {
 			t.add(s.newGroup(k))
 		}

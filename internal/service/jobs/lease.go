@@ -348,7 +348,7 @@ func (s *Service) Commit(ctx context.Context, d *batches.Draft, a Acks) error {
 	}
 	// All batches claim their groups in one order, so that none waits for another in a circle.
 	slices.SortStableFunc(a.leases, func(x, y Lease) int {
-		return cmp.Or(cmp.Compare(x.group.Topic, y.group.Topic), cmp.Compare(x.group.Name, y.group.Name))
+		return x.group.Compare(y.group.Key)
 	})
 	return commitLeases(ctx, d, a.leases)
 }

@@ -254,6 +254,9 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	if err != nil {
 		return err
 	}
+	if err := s.goBackIfUnknown(ctx, g); err != nil {
+		return err
+	}
 	if q.remembers() {
 		if err := s.recall(q, g); err != nil && !q.returned {
 			return err
@@ -286,6 +289,7 @@ func (q *Queue) current(ctx context.Context) (*group, error) {
 			return nil, context.Cause(q.open)
 		}
 		if g := q.group.Load(); g != nil && g.term.Err() == nil {
+			s.restoreNewLoss(ctx)
 			return g, q.applyResets(ctx)
 		}
 		err := s.turn.Do(ctx, func() error { return s.attach(ctx, q) })

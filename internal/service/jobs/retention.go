@@ -29,17 +29,23 @@ type unreadCopies struct {
 	except   map[int64]bool
 }
 
-// groupsForRetention is groups for retention. It also returns the messages of lost jobs that are not restored yet.
-func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*group, []pops.Place, error) {
+// groupsForRetention is groups for retention. It also returns the messages to which groups have yet to go back.
+func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*group, []pops.Range, error) {
 	t := s.table.Load()
-	if t != nil && !s.unrestored.Load() {
+	if t != nil && !s.awaitsRemedy() {
 		return t.all(), nil, nil
 	}
 	found, err := s.scan(ctx, true)
 	if err != nil {
 		return nil, nil, err
 	}
-	risked, err := s.atRisk(ctx, found)
+	keys, err := found.goingBack(ctx, true)
+	var risked []pops.Range
+	for _, k := range keys {
+		if !found.group(k).forgotten() {
+			risked = append(risked, s.source().rangesOf(k)...)
+		}
+	}
 	if t != nil {
 		return t.all(), risked, err
 	}
@@ -50,10 +56,9 @@ func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*group, 
 func (s *Service) pendingJobs(ctx context.Context) (all, fixed pending, _ error) {
 	groups, risked, err := s.groupsForRetention(ctx)
 	all, fixed = pendingOf(groups)
-	for _, p := range risked {
-		if u, err := s.source().Unit(p.StoredTopic(), p.ID, p.Offset); err == nil {
-			all.jobs, fixed.jobs = append(all.jobs, u), append(fixed.jobs, u)
-		}
+	for _, r := range risked {
+		c := unreadCopies{queue: s.store.Reader().Queue(r.Topic, r.ID), from: r.From, to: r.To}
+		all.retries, fixed.retries = append(all.retries, c), append(fixed.retries, c)
 	}
 	return all, fixed, err
 }
@@ -181,6 +186,7 @@ func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func())
 	s.fence.Store(d.Before)
 	if !s.Hold {
 		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, d) }))
+		s.restoreNewLoss(ctx) // the move may have met a damaged copy
 	}
 	s.dropFinished(ctx)
 	return s.unfence
@@ -226,8 +232,8 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 		}
 	}
 	groups, risked, err := s.groupsForRetention(ctx)
-	for _, p := range risked {
-		lower(s.store.Reader().Queue(p.StoredTopic(), p.ID), p.Offset)
+	for _, r := range risked {
+		lower(s.store.Reader().Queue(r.Topic, r.ID), r.From)
 	}
 	for _, g := range groups {
 		g.mu.Lock()

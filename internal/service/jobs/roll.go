@@ -128,7 +128,10 @@ func (g *group) staysUnread(j *job) bool {
 func (g *group) addUnread(gq *groupQueue, before, now int64) error {
 	unread := g.unreadCopies(gq)
 	isCopy := gq.From != pops.FromTopic
-	add := func(at int64, u consumequeue.Unit) {
+	return unread.each(0, before, func(at int64, u consumequeue.Unit) {
+		if !isCopy && g.lines.waiting >= MaxWaiting {
+			return
+		}
 		j := g.add(gq, at)
 		j.physical, j.size, j.since, j.deadline = u.PhysicalOffset, u.Size, now, now
 		gq.next = at + 1
@@ -138,19 +141,6 @@ func (g *group) addUnread(gq *groupQueue, before, now int64) error {
 			g.unlined = append(g.unlined, j)
 		}
 		g.wait(j)
-	}
-	return unread.each(0, before, func(at int64, u consumequeue.Unit) {
-		if !isCopy && g.lines.waiting >= MaxWaiting {
-			return
-		}
-		gap := max(gq.next, unread.from)
-		for unread.except[gap] {
-			gap++
-		}
-		if isCopy && gap < at { // a repair may have skipped a copy there, which moving makes again
-			add(gap, consumequeue.Unit{PhysicalOffset: u.PhysicalOffset})
-		}
-		add(at, u)
 	})
 }
 

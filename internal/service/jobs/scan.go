@@ -59,7 +59,7 @@ func (s *Service) readState(ctx context.Context, evenStalled bool) (*pops.State,
 		return nil, err
 	}
 	if stalled != nil {
-		for record, err := range src.Records(dispatched) {
+		for record, err := range s.store.Reader().Records(dispatched) {
 			if err != nil {
 				break
 			}
@@ -104,11 +104,7 @@ func (g *group) adoptJob(gq *groupQueue, found *pops.Job) {
 	if found.AttemptID != "" {
 		j.taker = &taker{attemptID: found.AttemptID}
 	}
-	isCopy := gq.From != pops.FromTopic
 	switch {
-	case found.Physical < 0 && !found.Removed && isCopy && at < pops.Resume(g.source(), gq.topic, gq.ID, at+1):
-		g.loseCopy(j) // a repair has skipped it
-		g.schedule(j, due, 0)
 	case found.Physical < 0, found.Removed:
 		g.abandon(j)
 	case !found.Recorded, found.InLine():
@@ -139,6 +135,7 @@ func (c *scan) addRetryTopics() {
 		k, _ := pops.KeyOf(o.Topic, o.Group)
 		if k != last && c.hasAnyRetryQueue(k) {
 			c.group(k)
+			c.Worked[k] = true
 		}
 		last = k
 	}

@@ -106,6 +106,7 @@ type Service struct {
 	complained atomic.Int64               // time of the last logged failure, s
 	lister     atomic.Pointer[Lister]     // see ListWith
 	unrestored atomic.Bool                // the last attempt to restore lost jobs has failed
+	lostAt     atomic.Int64               // physical offset after the last pops.MarkLost, until a scan has read it; or 0
 	unreadable sync.Map                   // the errors of damaged records that were logged
 	pulled     sync.Map                   // by group: when a pull consumer has last received a retry
 	marks      atomic.Pointer[readMarks]  // while there is no group table
@@ -143,7 +144,6 @@ type Service struct {
 	detached   bool         // an open queue may lack its group
 	outdated   bool         // the table may have closed groups of deleted topics
 	leftover   []string     // deleted topics that Unlist has yet to take from the table
-	untraced   error        // tells each group that is opened about lost records whose jobs are unknown
 	cutAt      time.Time    // end of the last truncation
 	vacated    int64        // physical offset before which retention has last moved the jobs
 }

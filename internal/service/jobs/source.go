@@ -3,7 +3,6 @@ package jobs
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -34,10 +33,6 @@ func (s source) Record(topic string, id int32, at int64) (*commitlog.Record, err
 		err = fmt.Errorf("%w: topic %s, queue offset %d", reader.ErrNotMended, topic, at)
 	}
 	return r, err
-}
-
-func (s source) Records(from int64) iter.Seq2[*commitlog.Record, error] {
-	return s.store.Reader().Records(from)
 }
 
 func (s source) Unit(topic string, id int32, at int64) (consumequeue.Unit, error) {

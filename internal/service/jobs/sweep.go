@@ -29,7 +29,7 @@ func (u *upkeep) sweep(ctx context.Context) error {
 		return nil
 	}
 	found, err := u.refresh(ctx)
-	if err != nil || u.unrestored.Load() { // the offsets must not pass a lost record
+	if err != nil || u.awaitsRemedy() { // the offsets must not pass a lost record
 		u.unswept.Store(true)
 		return err
 	}
@@ -87,7 +87,7 @@ func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset)
 // compact writes the valid marks again, so that the next reading of the log can skip all earlier ones.
 func (u *upkeep) compact(ctx context.Context, t *groupTable) error {
 	journal := pops.Journal(u.source())
-	if journal.To-journal.From < maxJournal+2*u.restated {
+	if journal.To-journal.From < maxJournal+2*u.restated || u.awaitsRemedy() { // a pops.MarkLost must wait for its remedy
 		return nil
 	}
 	u.restated = 0

@@ -78,9 +78,7 @@ func (r *round) takeAgain(j *job) bool {
 		err = r.check(&d.Stored)
 	}
 	switch {
-	case r.isLostCopy(j.gq, j.offset, err):
-		r.replaceSoon(j)
-	case reader.IsGone(err) && j.hasPoint():
+	case isLostCopy(j.gq, err), reader.IsGone(err) && j.hasPoint():
 		j.condition = missing
 		r.endSoon(j)
 	case reader.IsGone(err):
@@ -110,6 +108,9 @@ func (r *round) takeNew(gq *groupQueue) (drained bool) {
 	q := r.store.Reader().Queue(gq.topic, gq.ID)
 	first, end := r.store.Visible(q)
 	if gq.next < first {
+		if gq.HasRetries() && r.unrestored.Load() { // only the group's offset shows that skipped copies there are lost
+			return false
+		}
 		if err := r.store.Reader().RepairMin(q); err != nil {
 			r.failure = err
 			return false
@@ -118,7 +119,6 @@ func (r *round) takeNew(gq *groupQueue) (drained bool) {
 	}
 	r.touch(gq)
 	hasLines := r.order != Unordered && gq.From == pops.FromTopic
-	lostAt := int64(-2) // one search covers a run of lost copies
 	for gq.next = max(gq.next, first); !r.full(); gq.next++ {
 		switch {
 		case hasLines && !r.takeLines(gq, end):
@@ -137,11 +137,10 @@ func (r *round) takeNew(gq *groupQueue) (drained bool) {
 		case errors.Is(err, errFenced):
 			r.fenced = true
 			return false
-		case r.isLostCopy(gq, gq.next, err):
-			if lostAt != gq.next-1 {
-				r.replaceSoon(r.addLostJob(gq, gq.next))
-			}
-			lostAt = gq.next
+		case isLostCopy(gq, err): // the group's offset waits at this job until the log has the loss
+			j := r.add(gq, gq.next)
+			j.physical, j.since, j.condition = r.store.Reader().Dispatched(), r.now, missing // so it keeps no old segment
+			r.endSoon(j)
 		case errors.Is(err, mappedfile.ErrCorrupt):
 			r.reportLoss(gq, gq.next, err)
 		case reader.IsGone(err):
@@ -215,12 +214,6 @@ func (r *round) joinNew(j *job, d *Delivery) bool {
 		r.join(j, l, place)
 	}
 	return l.admits(place, r.runIn(l, j.gq))
-}
-
-// replaceSoon makes a job due whose retry copy is lost. The group's offset waits at it until it has a new copy.
-func (r *round) replaceSoon(j *job) {
-	j.condition = lost
-	r.endSoon(j)
 }
 
 // endSoon leaves a job to the next round, which writes what ends it.

@@ -38,8 +38,7 @@ func (g *group) openJobs(gq *groupQueue) iter.Seq[*job] {
 		logStart, _ := g.store.Reader().Bounds()
 		removed := g.removedIn(gq)
 		for _, j := range gq.jobs {
-			standsForLostCopy := j.condition == lost && j.size <= 0
-			isGone := j.physical < logStart || standsForLostCopy || removed.has(j) || g.isPassed(j)
+			isGone := j.physical < logStart || removed.has(j) || g.isPassed(j)
 			if !isGone && !yield(j) {
 				return
 			}

@@ -105,7 +105,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 
 // isRestoreDue reports whether it is time for another attempt to restore lost jobs.
 func (u *upkeep) isRestoreDue() bool {
-	return u.unrestored.Load() && u.mayWrite() && !time.Now().Before(u.nextRestore)
+	return u.awaitsRemedy() && u.mayWrite() && !time.Now().Before(u.nextRestore)
 }
 
 // enterGroups spends at most a tenth of the time on the tables, however large they are.
@@ -159,7 +159,7 @@ func (u *upkeep) needsTick(t *groupTable) bool {
 	if !u.mayWrite() || t.isEmpty() {
 		return false
 	}
-	return u.outdated || u.unswept.Load() || u.unrestored.Load()
+	return u.outdated || u.unswept.Load() || u.awaitsRemedy()
 }
 
 // visit does what is due for an active group, and lets it rest after a tick without a change. Its steps are independent, and all

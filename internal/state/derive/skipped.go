@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -21,17 +22,18 @@ func SaveSkipSign(fsys mappedfile.FS, logEnd int64) error {
 	return safefile.Replace(fsys, layout.Skipped, SkipSign(logEnd), 0o640)
 }
 
-// MayHaveSkips reports whether damage may have been skipped in a log that starts at a physical offset. The queues do not
-// tell: one whose first record is skipped looks like one whose first record has expired.
-func MayHaveSkips(fsys mappedfile.FS, logStart int64) bool {
-	if kept, _ := fsys.ReadDir(KeepDir(fsys)); len(kept) > 0 { // releases up to v0.3.0 leave no other sign
-		return true
-	}
+// SkippedBefore returns the physical offset in that file, or 0 if the log starts after all skipped damage. The queues do not
+// tell: one whose first record is skipped looks like one whose first record has expired. An unreadable file counts as a skip.
+func SkippedBefore(fsys mappedfile.FS, logStart int64) (logEnd int64) {
 	text, err := safefile.Read(fsys, layout.Skipped, layout.Limit(layout.Skipped))
-	if err != nil {
-		return !errors.Is(err, fs.ErrNotExist)
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &logEnd)
 	}
-	var logEnd int64
-	_, err = fmt.Sscan(string(text), &logEnd)
-	return err != nil || logStart < logEnd
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return math.MaxInt64
+	case logEnd <= logStart:
+		return 0
+	}
+	return logEnd
 }

@@ -11,10 +11,10 @@ import (
 
 func TestTheSignOfASkipEndsWithItsSegments(t *testing.T) {
 	fsys := memfs.New()
-	require.False(t, MayHaveSkips(fsys, 0))
+	require.Zero(t, SkippedBefore(fsys, 0))
 	require.NoError(t, SaveSkipSign(fsys, 8192))
-	require.True(t, MayHaveSkips(fsys, 4096))
-	require.False(t, MayHaveSkips(fsys, 8192))
+	require.Positive(t, SkippedBefore(fsys, 4096))
+	require.Zero(t, SkippedBefore(fsys, 8192))
 	require.NoError(t, fsys.WriteFile(layout.Skipped, make([]byte, 5)))
-	require.True(t, MayHaveSkips(fsys, 8192), "a damaged sign counts")
+	require.Positive(t, SkippedBefore(fsys, 8192), "a damaged sign counts")
 }

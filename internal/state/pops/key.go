@@ -46,6 +46,11 @@ func KeyOf(topic, name string) (Key, From) {
 // String returns the key of the group's offsets in its topic.
 func (k Key) String() string { return k.Topic + "@" + k.Name }
 
+// Compare orders keys by topic and group.
+func (k Key) Compare(o Key) int {
+	return cmp.Or(cmp.Compare(k.Topic, o.Topic), cmp.Compare(k.Name, o.Name))
+}
+
 // TopicOf returns the group's topic, or one of its retry topics.
 func (k Key) TopicOf(from From) string {
 	switch from {
@@ -87,6 +92,12 @@ type GroupQueueKey struct {
 	QueueKey
 }
 
+// Place is a message as one group reads it.
+type Place struct {
+	GroupQueueKey
+	Offset int64
+}
+
 // QueueKeyOf returns the key under which a group reads a stored queue.
 func QueueKeyOf(topic, group string, id int32) GroupQueueKey {
 	k, from := KeyOf(topic, group)
@@ -98,5 +109,5 @@ func (key GroupQueueKey) StoredTopic() string { return key.TopicOf(key.From) }
 
 // Compare orders keys by topic, group, source and queue id.
 func (key GroupQueueKey) Compare(o GroupQueueKey) int {
-	return cmp.Or(cmp.Compare(key.Topic, o.Topic), cmp.Compare(key.Name, o.Name), cmp.Compare(key.From, o.From), cmp.Compare(key.ID, o.ID))
+	return cmp.Or(key.Key.Compare(o.Key), cmp.Compare(key.From, o.From), cmp.Compare(key.ID, o.ID))
 }

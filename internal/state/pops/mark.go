@@ -20,8 +20,8 @@ const (
 	MarkDone                                // the job is finished, although the group's offset has not passed it
 	MarkPassed                              // the group's offset has reached Offset, which ends the marks before it
 	MarkReset                               // the group's offset was set from outside, which ends the marks of the queue's jobs
-	MarkRestored                            // the jobs of a lost record are pending again, in all groups; see [LostRecords.Mark]
-	MarkPending                             // the unread messages before Offset may be the jobs of a lost check point
+	MarkRestored                            // the groups have gone back for a loss; see [State.RestoredMarks]
+	MarkPending                             // the unread messages before Offset may be lost jobs
 	MarkFailed                              // the held job waits for its retry
 	MarkEnded                               // the retries before Offset belong to a deleted group
 	MarkRedriven                            // the topic's dead letters before Offset were redriven
@@ -32,6 +32,7 @@ const (
 	MarkLetterRedriven                      // the dead letter at Offset was redriven alone
 	MarkLetterCancelled                     // the dead letter at Offset was cancelled
 	MarkLetterMoved                         // retention has written the dead letter at Offset again
+	MarkLost                                // the record at Offset is a [Loss] that only the writer of the mark could see
 )
 
 // Mark is one fact about a group. The body of a record in names.JobsTopic is "topic@group\n" and a list of marks. Each mark

@@ -27,6 +27,7 @@ type Reader struct {
 	src    Source
 	newest int64 // physical offset of state.Newest
 
+	lost      []Loss                  // including those that have had their remedy
 	lostMarks map[Key]int64           // queue offset of the last record of marks that was lost while a group was open
 	resets    map[GroupQueueKey]int64 // physical offset of the last MarkReset
 }
@@ -158,10 +159,10 @@ func (r *Reader) lose(q names.Queue, at int64, err error) {
 		}
 		return
 	}
-	u, missing := r.src.Unit(q.Topic, q.ID, at)
-	mayBeDamagedPoint := err != nil && !isAck(u)
-	if missing != nil || mayBeDamagedPoint {
-		r.state.Lost = addLost(r.state.Lost, q, at, err)
+	u, _ := r.src.Unit(q.Topic, q.ID, at) // an empty unit has no tag
+	isAck := hasTag(u, revive.TagAck) || hasTag(u, revive.TagBatchAck)
+	if err != nil && !isAck {
+		r.lost = append(r.lost, Loss{Range{q, at, at + 1}, AllGroups, err})
 	}
 }
 
@@ -221,9 +222,13 @@ func (r *Reader) addMarks(record *commitlog.Record) error {
 	physical := record.PhysicalOffset
 	deleted := physical < r.src.DeletedAt(k.Topic)
 	for _, m := range marks {
-		if m.Kind == MarkRestored {
+		switch {
+		case m.Kind == MarkRestored:
 			r.state.Restored = append(r.state.Restored, m)
-		} else if !deleted || m.isAboutLetters() {
+		case m.Kind == MarkLost && !deleted:
+			q := names.Queue{Topic: k.TopicOf(m.Queue.From), ID: m.Queue.ID}
+			r.lost = append(r.lost, Loss{Range: Range{q, m.Offset, m.Offset + 1}, Of: k})
+		case !deleted || m.isAboutLetters():
 			r.addMark(r.groupQueue(GroupQueueKey{k, m.Queue}), m, physical)
 		}
 	}
@@ -269,7 +274,7 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 		}
 	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed, MarkLetterRedriven, MarkLetterCancelled, MarkLetterMoved:
 		r.addReset(gq, m, physical)
-	case MarkRestored: // it belongs to no queue of a group
+	case MarkRestored, MarkLost: // they concern losses
 	}
 }
 
@@ -298,7 +303,9 @@ func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
 	if err != nil {
 		s.Unreadable = append(s.Unreadable, err)
 	}
-	s.Lost = slices.DeleteFunc(s.Lost, s.IsRestored)
+	for _, l := range r.lost {
+		s.addLoss(l)
+	}
 	for _, gq := range s.Queues {
 		if err := r.locate(gq); err != nil {
 			return nil, err
@@ -316,7 +323,7 @@ func (r *Reader) keepUnread(gq *GroupQueue) error {
 	if !ok || gq.From != FromTopic {
 		return nil
 	}
-	later := Range{journalQueue, lost + 1, Journal(r.src).To}
+	later := Range{names.Queue{Topic: names.JobsTopic}, lost + 1, Journal(r.src).To}
 	at, next, err := nextUnit(r.src, later)
 	if at == later.To {
 		next.PhysicalOffset = math.MaxInt64

@@ -20,17 +20,16 @@ type State struct {
 	Worked map[Key]bool
 	// Newest is the last check point that was stored, or nil.
 	Newest *Point
-	// Lost lists the unreadable records that may have been check points, unless their jobs are restored.
-	Lost []LostRecords
-	// Losses holds the jobs that are lost and not restored; see [WithLosses].
-	Losses []Loss
+	// Lost lists the losses that have not had their remedy. A Reader finds only those that it meets.
+	Lost []Loss
 	// Restored holds the marks of the kind MarkRestored.
 	Restored []Mark
 	// Unreadable lists all records that could not be used, and the file of ordered pops if it is damaged.
 	Unreadable []error
 
-	pops   map[revive.Pop]*pop
-	ranges []Range // of the revive queues
+	pops    map[revive.Pop]*pop
+	ranges  []Range // of the revive queues
+	newSkip int64   // the skip whose gaps are in Lost, or 0
 }
 
 // GroupQueue is one queue as one group reads it. All offsets are queue offsets.
@@ -128,17 +127,12 @@ func (s *State) FinishedTimers() (sets [][]int64) {
 	return sets
 }
 
-// ReviveOffsets returns the offsets in the revive queues that can move. They stay before each lost record and open check point,
-// and before the acknowledgements of each check point that they do not pass.
+// ReviveOffsets returns the offsets in the revive queues that can move. They stay before each open check point, and before
+// the acknowledgements of each check point that they do not pass. Use them only if nothing is lost.
 func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {
 	pops := slices.SortedFunc(maps.Values(s.pops), func(a, b *pop) int { return cmp.Compare(b.last, a.last) })
 	for _, r := range s.ranges {
 		next := r.To
-		for _, lost := range s.Lost {
-			if lost.Queue == r.Queue {
-				next = min(next, lost.From)
-			}
-		}
 		for _, openOnly := range []bool{true, false} {
 			for _, p := range pops {
 				if p.point == nil || p.point.Place != r.Queue {
@@ -160,7 +154,7 @@ func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {
 // Where says how the records about jobs are found in a directory.
 type Where int
 
-// InQueues is fast. InLog reads the whole log, so that damaged queues hide nothing. WithLosses is InQueues that fills State.Losses.
+// InQueues is fast. InLog reads the whole log, so that damaged queues hide nothing. WithLosses is InQueues that finds all of State.Lost.
 const (
 	InQueues Where = iota
 	InLog

@@ -55,15 +55,15 @@ func (u *Undo) Add(r *commitlog.Record) {
 func (u *Undo) Passed() []Place { return u.passed }
 
 func (u *Undo) addRevive(stored *commitlog.Record) {
-	r, ok := decodeRevive(stored)
-	if !ok {
+	r, err := revive.Decode(tagOf(stored), stored.Body)
+	if err != nil {
 		return
 	}
 	if u.earliest == nil {
 		u.earliest = map[Place]cutPop{}
 	}
 	for _, at := range r.Offsets {
-		p := Place{queueKeyOfPop(r.Pop), at}
+		p := Place{QueueKeyOf(r.Topic, r.Group, r.QueueID), at}
 		if old, known := u.earliest[p]; !known || r.Time < old.time || r.Time == old.time && r.CheckPoint {
 			u.earliest[p] = cutPop{r.Time, r.CheckPoint}
 		}

@@ -21,8 +21,6 @@ var allWays = flag.Bool("sim.allways", false, "end each history with a compariso
 type comparison struct {
 	subject agreement.Subject
 	ways    []agreement.Way
-	// lostJobs is set after a skip of a record about jobs. An export may then ask that the source restores them first.
-	lostJobs bool
 	// pastEnd lists the queues in which strayGroup is still past the end.
 	pastEnd []names.Queue
 	// trimmedPastEnd lists the queues that have lost their files, and with them an offset that a trim still names.
@@ -45,7 +43,7 @@ func (w *world) keepForWays(cuts bool) {
 		return
 	}
 	c := comparison{subject: agreement.Subject{Files: copyFiles(w.disk.power), Options: w.shape, Now: w.now(), IDs: batchIDs}}
-	c.lostJobs, c.pastEnd = w.model.hasLost(isJobRecord), pastEnd
+	c.pastEnd = pastEnd
 	s := &c.subject
 	s.Options.DelayLevels, s.Options.DedupWindow = w.opts.DelayLevels, w.opts.DedupWindow
 	if slices.ContainsFunc(w.model.batches, func(b *batch) bool { return len(b.ids) > 0 && !believed(b.last(), w.now()) }) {
@@ -200,9 +198,6 @@ func compare(t *testing.T, comparisons []comparison) *violation {
 		var first, want agreement.Facts
 		for _, way := range c.ways {
 			got, err := way.Run(t, &c.subject)
-			if c.lostJobs && err != nil && strings.Contains(err.Error(), "which only the source can trace") {
-				continue
-			}
 			if want == nil {
 				first, want = got, got.AsWanted()
 			}

@@ -56,7 +56,7 @@
 // A loss or a repeat needs one of two reasons. The first is that the bytes are gone:
 //
 //   - A crash takes what was not durable, including an Ack that was not recorded yet. durable_test.go says what must be durable when.
-//   - Damage takes its record. A lost done list repeats its timers, and a lost record about jobs repeats jobs. A cut cannot know the
+//   - Damage takes its record. A lost done list repeats its timers, and a lost record that may have been about jobs repeats jobs. A cut cannot know the
 //     offsets in a lost trailer or deletion. The copy of a lost record in a compaction log may stay or go.
 //   - A cut cannot bring back what has expired. Its plan must say so, unless only the damaged record showed it.
 //   - Lost queue files take the offsets that only they have shown. Those that a group has read, or the saved ends hold, stay taken.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -173,6 +174,12 @@ func isJobRecord(r *record) bool {
 		bytes.HasPrefix(message.Lookup(r.Properties, message.PropertyRealTopic), []byte(names.RevivePrefix))
 }
 
+// mayHoldJobs reports whether a record lies in a queue of check points or of retries.
+func mayHoldJobs(r *record) bool {
+	topic := string(r.Topic)
+	return topic == names.TimerTopic || strings.HasPrefix(topic, names.RevivePrefix) || isJobCopy(r) && strings.HasPrefix(topic, names.RetryPrefix)
+}
+
 // acceptJobCopy checks that there is a reason for a retry or a dead letter.
 func (m *model) acceptJobCopy(r *record) {
 	c := m.crews[slices.IndexFunc(m.crews, func(c *crew) bool { return strings.Contains(string(r.Topic), c.name) })]
@@ -268,26 +275,31 @@ func (m *model) repeatJobs() {
 	})
 }
 
-// restoreJobsAgain follows an opening. Beside a broken batch, the store cannot tell the timers that have expired since the last one
-// from a skipped check point. So finished jobs may repeat.
-func (m *model) restoreJobsAgain(start int64) {
-	expired := slices.ContainsFunc(m.log, func(r *record) bool { return isTimer(r) && m.openedAt <= r.PhysicalOffset && r.PhysicalOffset < start })
-	m.openedAt = start
-	if expired && m.jobsLostAt >= start {
-		m.repeatJobs()
+// goBack records that each message may come again, even one that a reset has skipped. A pending job must still come.
+func (m *model) goBack() {
+	m.repeatJobs()
+	for _, c := range m.crews {
+		for _, j := range m.jobsOf(c) {
+			j.repeats = true
+		}
 	}
 }
 
-// loseJobRecord records that damage has taken a record for good. The store cannot tell the start of a batch from a check point.
+// loseJobRecord records that damage has taken a record for good. After a skip, the store cannot tell a check point from another timer,
+// nor from the gap that a cut or retention has left in the queues about jobs. Its groups then go back.
 func (m *model) loseJobRecord(lost *record) {
-	if b := m.batchOf(lost); m.holdsJobState(lost) || b != nil && slices.Index(b.records, lost) < 2 {
-		m.jobsLostAt = max(m.jobsLostAt, lost.PhysicalOffset)
+	m.skippedAt = m.end
+	hasGap := m.wasCut || slices.ContainsFunc(m.ends.numbered, func(r *record) bool { return mayHoldJobs(r) && !slices.Contains(m.live(), r) })
+	if mayHoldJobs(lost) || hasGap {
+		m.goBack()
+	}
+	if m.holdsJobState(lost) {
 		m.repeatJobs()
 	}
 	for _, c := range m.crews {
 		for _, j := range c.jobs {
 			j.excused = j.excused || j.record == lost
-			// A new copy is made from the record before the lost one.
+			// The job comes again from the record before the lost one.
 			if isJobCopy(lost) && lost.Flag == j.Flag && strings.Contains(string(lost.Topic), c.name) {
 				j.source = j.record
 				for _, r := range m.copiesOf(c, j) {
@@ -314,6 +326,10 @@ func (m *model) copiesOf(c *crew, j *job) (all []*record) {
 // undoJobs records that a cut cannot bring back a job whose records are all deleted or cut. A parked copy counts only with its
 // check point. The first half of a broken batch may repeat jobs.
 func (m *model) undoJobs(from int64) {
+	m.wasCut = true
+	if m.skipped && from <= m.searchedAt() { // the next search for skipped records meets the gaps of this cut
+		m.goBack()
+	}
 	for _, c := range m.crews {
 		for _, j := range c.jobs {
 			j.repeats = j.repeats || j.changedAt > from // an interrupted cut may have set the group back
@@ -330,6 +346,19 @@ func (m *model) undoJobs(from int64) {
 			m.repeatJobs()
 		}
 	}
+}
+
+// searchedAt returns the physical offset of the mark which says that the store has searched for the last skip, or the end of the log.
+func (m *model) searchedAt() int64 {
+	for _, r := range m.log {
+		if string(r.Topic) != names.JobsTopic || r.PhysicalOffset < m.skippedAt {
+			continue
+		}
+		if _, marks, _ := popstate.DecodeMarks(r.Body); len(marks) > 0 && marks[0].Kind == popstate.MarkRestored {
+			return r.PhysicalOffset
+		}
+	}
+	return m.end
 }
 
 // hasPoint reports whether a check point before a physical offset lists a record.

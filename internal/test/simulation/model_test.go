@@ -57,8 +57,6 @@ type model struct {
 	log        []*record // all that ever stayed in the log, including deleted records
 	start, end int64
 	acks       map[int64]ack // acknowledged puts that have not appeared yet
-	openedAt   int64         // the start of the log at the last opening
-	jobsLostAt int64         // of the last lost record that may have been about jobs, or 0
 	keptEnd    int64         // up to here the log must survive a kill
 	durableEnd int64         // and up to here a power cut
 	shown      []shownUnit
@@ -70,13 +68,15 @@ type model struct {
 	keyed      compaction
 	drops      drops
 
-	batches []*batch              // those in log, in its order
-	pending []*batch              // committed, and not yet in log
-	parts   map[*record][]*record // for each record of a batch, the earlier ones
-	skipped bool                  // a repair has skipped a record
-	lost    []*record             // those records
-	partial bool                  // an unfinished batch follows end
-	unsure  []queue               // where a repair may have left offsets of batches that are gone
+	batches   []*batch              // those in log, in its order
+	pending   []*batch              // committed, and not yet in log
+	parts     map[*record][]*record // for each record of a batch, the earlier ones
+	skipped   bool                  // a repair has skipped a record
+	skippedAt int64                 // the end of the log at the last skip
+	wasCut    bool                  // a cut may have left gaps in the queues
+	lost      []*record             // those records
+	partial   bool                  // an unfinished batch follows end
+	unsure    []queue               // where a repair may have left offsets of batches that are gone
 
 	removals []entry // the trims and deletions in log
 	values   []entry // the changes of values in log
@@ -216,7 +216,6 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 		c.asked = nil
 	}
 	m.keyed.startAt(start)
-	m.restoreJobsAgain(start)
 	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
 	m.synced(end)
 	m.checkFinished(start)

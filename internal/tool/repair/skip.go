@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -76,7 +77,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	}
 	if len(damaged) > 0 {
 		p.addUnitless(checked.Loss)
-		p.replace(layout.Skipped, derive.SkipSign(p.segs[len(p.segs)-1].End()), "the store must look for the jobs of skipped records")
+		p.signLostJobs(len(checked.Loss.Unknown) > 0)
 		p.dropTimerCache()
 		p.markUnclean()
 	}
@@ -85,6 +86,16 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		err = remedy.Errorf("%w in the middle of the log; %v handles a damaged end and missing files", err, remedy.Run("recover", "--on-damage", "skip"))
 	}
 	return j, err
+}
+
+// signLostJobs makes the next opening search the queues about jobs for gaps, unless the lost records are known to be of other topics.
+func (p *plan) signLostJobs(unknown bool) {
+	if !unknown && !slices.ContainsFunc(p.lost, func(l Lost) bool { return pops.MayHoldJobs(l.Topic) }) {
+		return
+	}
+	end, err := p.writtenEnd()
+	p.err = errors.Join(p.err, err)
+	p.replace(layout.Skipped, derive.SkipSign(end), "work queues go back to their oldest message if a lost record may have held jobs")
 }
 
 // skipUnits removes the units that point into damaged ranges.

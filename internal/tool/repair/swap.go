@@ -125,6 +125,7 @@ func (p *plan) swapQueues(ctx context.Context, made mappedfile.FS, part rebuild.
 	if err := s.findLost(ctx); err != nil {
 		return err
 	}
+	p.signLostJobs(false)
 	return s.keepEnds(ctx)
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -96,7 +97,6 @@ func (x *Exporter) writeAll(ctx context.Context, report func(finding.Finding), w
 		if err != nil || batch.State == read.BatchUnfinished {
 			return end, err
 		}
-		x.hasSkipped = x.hasSkipped || batch.State == read.BatchBroken || derive.StandsForLoss(&r.Record)
 		if err := write(ctx, &r); err != nil && !errors.Is(err, ErrLeftOut) {
 			return end, err
 		}
@@ -117,9 +117,9 @@ type stateExporter struct {
 	// isDeleted finds the messages of a topic that RocketMQ has deleted. Those of a new topic of that name have the same offsets.
 	isDeleted          func(context.Context, *commitlog.Record) bool
 	hasJobs, hasDamage bool
-	topics             map[string]bool  // of the records
-	lastMarks          commitlog.Record // the pattern for the marks that the export adds
-	lastTime           int64            // of any record
+	topics             map[string]bool // of the records
+	nextMarks          int64           // the queue offset after the last record of marks
+	lastTime           int64           // of any record
 }
 
 func (s *stateExporter) begin(ctx context.Context) error {
@@ -171,8 +171,8 @@ func (s *stateExporter) write(ctx context.Context, r *read.LogRecord) error {
 	case s.isDeleted(ctx, &r.Record):
 		return s.writeOrphan(ctx, r)
 	case string(r.Topic) == names.JobsTopic:
-		if r.QueueID != 1 {
-			s.lastMarks = r.Clone()
+		if r.QueueID == 0 {
+			s.nextMarks = r.QueueOffset + 1
 		}
 		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})
 	case !batchlog.IsTrailer(&r.Record):
@@ -198,7 +198,7 @@ func (s *stateExporter) reportDamage(f finding.Finding) {
 }
 
 func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
-	if err := s.rewindLostJobs(ctx, logEnd); err != nil {
+	if err := s.writeLosses(ctx, logEnd); err != nil {
 		return err
 	}
 	lines, err := s.settings()
@@ -227,6 +227,34 @@ func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
 		}
 	}
 	return s.warnOfRocksDB(ctx)
+}
+
+// writeLosses tells the importing store which groups must go back. It could not see that, because an import closes the gaps among timers.
+func (s *stateExporter) writeLosses(ctx context.Context, logEnd int64) error {
+	mayLackRecords := s.hasDamage || derive.SkippedBefore(s.fsys, 0) > 0
+	if !s.hasJobs || !mayLackRecords {
+		return nil
+	}
+	jobs, err := timers.Jobs(ctx, s.dir, pops.WithLosses)
+	if err != nil { // any record may be lost
+		jobs = &pops.State{Lost: []pops.Loss{{Topic: names.JobsTopic, Of: pops.AllGroups, Err: err}}}
+	}
+	firstValid, _ := s.offsets.At(names.JobsTopic, names.JobsGroup, 0)
+	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte(names.JobsTopic), PhysicalOffset: logEnd, StoreTimestamp: s.lastTime}
+	for i, lost := range jobs.Lost {
+		s.w.Warn(lost)
+		r.QueueOffset = max(s.nextMarks, firstValid) + int64(i)
+		m := pops.Mark{Kind: pops.MarkLost, Offset: r.QueueOffset}
+		if lost.Of != pops.AllGroups {
+			m.Queue, m.Offset = pops.QueueKeyOf(lost.Topic, lost.Of.Name, lost.ID).QueueKey, lost.From
+		}
+		b := read.WithPlainBody(&r, pops.AppendMarks(nil, lost.Of, []pops.Mark{m}))
+		if err := s.w.writeBytes(&r, b, Marks{}); err != nil {
+			return err
+		}
+		r.PhysicalOffset += int64(len(b))
+	}
+	return ctx.Err()
 }
 
 // maxSetting limits a file of settings, in bytes. Its line must stay below maxObject with all escapes.

@@ -56,7 +56,6 @@ type Exporter struct {
 	hasReadDelays bool
 	hasReadTimers bool
 	timersFrom    int64           // physical offset from which the timers were read
-	hasSkipped    bool            // a repair has taken records out of the log
 	marked        map[string]bool // the compacted topics that have a line
 	hidden        map[string]bool // the topics and light queues from which a written record is removed
 	leftOut       int64           // removed messages
