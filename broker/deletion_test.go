@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
@@ -19,7 +20,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 func deletionOfT() *remoting.Command { return with(remoting.DeleteTopicInBroker, "topic", "T") }
@@ -228,7 +228,7 @@ func TestAGroupRefusesADeletionOrFinishesIt(t *testing.T) {
 	require.Eventually(t, func() bool { return second.Status().Voter && third.Status().Voter }, time.Minute, 10*time.Millisecond)
 	await(remoting.Success, outgoing{topic: "T", body: "x"}.request(remoting.SendMessageV2))
 	unseen := testport.Addr(t)
-	require.NoError(t, replicated.Add(ctx, peers, unseen))
+	require.NoError(t, new(consensus.Client).Add(ctx, peers, unseen))
 	await(remoting.SystemError, creation("C", compaction)) // and later tables are still saved
 	await(remoting.TopicNotExist, with(remoting.GetTopicConfig, "topic", "C"))
 	require.Contains(t, await(remoting.SystemError, deletionOfT()).Remark, unseen)
@@ -236,7 +236,7 @@ func TestAGroupRefusesADeletionOrFinishesIt(t *testing.T) {
 	oldest := with(remoting.GetMinOffset, "topic", "T", "queueId", "0")
 	require.Equal(t, "0", await(remoting.Success, oldest).Fields.Get("offset"))
 
-	require.NoError(t, replicated.Remove(ctx, peers, unseen))
+	require.NoError(t, new(consensus.Client).Remove(ctx, peers, unseen))
 	require.NoError(t, third.Shutdown(ctx))
 	await(remoting.Success, deletionOfT())
 	await(remoting.TopicNotExist, commitInT())

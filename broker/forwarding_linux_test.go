@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/network"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // formerLeader starts a group, and moves the lead from its first member to its second. The members' address needs no account,
@@ -26,7 +26,7 @@ func formerLeader(t *testing.T) (former, leader *broker.Member) {
 	g := &memberSet{t: t, members: map[string]*broker.Member{}, client: newClient(t)}
 	peers := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
 	secret := newSecret(t)
-	control, err := replicated.NewClient(secret)
+	control, err := consensus.NewClient(secret)
 	require.NoError(t, err)
 	for i, more := range []string{"- {accessKey: removed, secretKey: secret123, defaultTopicPerm: PUB}\n", "", ""} {
 		o := small("4.9")

@@ -62,7 +62,7 @@ func TestTheHAPortBypassesNoProtection(t *testing.T) {
 			b := startHAMaster(t, tt.settings)
 			c := &replica.Copy{
 				Master: b.Addr(), Store: rocketstore.Options{FS: memfs.New()}, UntilCaughtUp: true,
-				Credentials: &replica.Credentials{AccessKey: "operator", SecretKey: "change-me"},
+				Credentials: &network.Credentials{AccessKey: "operator", SecretKey: "change-me"},
 			}
 			if name == "TLS" {
 				c.TLS = &tls.Config{InsecureSkipVerify: true} // the broker made its own certificate
@@ -128,15 +128,15 @@ func TestASlaveFindsTheRegisteredHAPortAndIsListed(t *testing.T) {
 
 func TestAProtectedHAPortFeedsOnlyCopiesWithItsSecret(t *testing.T) {
 	longtest.Only(t)
-	secret := func(word string) replica.Protection {
+	secret := func(word string) network.Protection {
 		file := filepath.Join(t.TempDir(), word)
 		require.NoError(t, os.WriteFile(file, []byte(strings.Repeat(word, 8)), 0o600))
-		return replica.Protection{SecretFile: filepath.ToSlash(file)}
+		return network.Protection{SecretFile: filepath.ToSlash(file)}
 	}
 	right, wrong := secret("sesame"), secret("barley")
 	b := startHAMaster(t, "tls.server.mode=enforcing\nhaSecretFile="+right.SecretFile)
 	anyServer := &tls.Config{InsecureSkipVerify: true} // the broker made its own certificate
-	for p, want := range map[replica.Protection]error{right: nil, wrong: replica.ErrCredentials, {}: replica.ErrCredentials} {
+	for p, want := range map[network.Protection]error{right: nil, wrong: replica.ErrCredentials, {}: replica.ErrCredentials} {
 		c := &replica.Copy{Master: b.Addr(), Store: rocketstore.Options{FS: memfs.New()}, UntilCaughtUp: true, TLS: anyServer, Protection: p}
 		require.ErrorIs(t, c.Run(t.Context()), want)
 		require.Equal(t, want == nil, c.Status().Synced > 0)

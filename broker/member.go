@@ -13,9 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/broker/internal/remote"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
-	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -24,7 +23,7 @@ import (
 // administrators to the leader, and refuses other changes. With access rules, it does so only while a majority confirms them.
 type Member struct {
 	opts        Options // set by StartMember
-	brokerGroup *replicated.Member
+	brokerGroup *consensus.Member
 	serving     atomic.Pointer[Broker]
 	hooks       atomic.Pointer[rocketstore.Options] // the store's callbacks into the newest Broker
 	started     atomic.Bool                         // group is set
@@ -55,29 +54,28 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	var relayed func(net.Conn)
+	link := m.opts.memberParts.link
+	own := &consensus.Broker{Answer: link.Answer, Differs: link.Differs, Serves: func() bool { return m.Broker() != nil }, Forwarded: m.adopt}
 	if port != nil {
-		m.opts.grpcPort, m.live.grpcPort, relayed = port, port, port.Adopt
+		m.opts.grpcPort, m.live.grpcPort, own.Relayed = port, port, port.Adopt
 	}
 	var findable func() bool
 	if len(opts.NameServers) > 0 {
 		findable = m.reach.Answering
 	}
-	link := &peerrpc.Link{Serves: func() bool { return m.Broker() != nil }, Adopt: m.adopt, Plain: opts.TLS == network.TLS{} || opts.TLS.Mode == "disabled"}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
-	linked := peerrpc.WithLink(peerrpc.WithEndpoint(ctx, &m.opts.memberParts.link.Desk), link)
-	m.brokerGroup, err = replicated.Start(linked, &replicated.Options{
+	m.brokerGroup, err = consensus.Start(ctx, &consensus.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,
 		Store:      m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
-		Findable: findable, Relayed: relayed,
+		Findable: findable, Broker: own,
 	})
 	if err != nil {
 		port.close()
 		return nil, err
 	}
-	m.forwarder = remote.NewForwarder(link.Dial, opts.Logger)
+	m.forwarder = remote.NewForwarder(m.brokerGroup.DialLeader, opts.Logger)
 	m.started.Store(true)
 	go m.standBy()
 	return m, nil
@@ -86,7 +84,7 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 // relay passes a gRPC client to the leader.
 func (m *Member) relay(ctx context.Context, client net.Conn) error {
 	if !m.started.Load() {
-		return replicated.ErrNotLeader
+		return consensus.ErrNotLeader
 	}
 	return m.brokerGroup.Relay(ctx, client)
 }
@@ -141,7 +139,7 @@ func (m *Member) Broker() *Broker { return m.serving.Load() }
 func (m *Member) Addr() string { return joinHostPort(m.opts.BindAddress, m.opts.Port) }
 
 // Status returns the member's view of its group.
-func (m *Member) Status() replicated.Status { return m.brokerGroup.Status() }
+func (m *Member) Status() replicated.Status { return (*replicated.Member)(m.brokerGroup).Status() }
 
 // Done is closed when the member has stopped.
 func (m *Member) Done() <-chan struct{} { return m.done }
@@ -163,7 +161,7 @@ const termGrace = time.Second
 
 // lead serves clients for one term. Each term gets a new Broker on the member's store, because another leader may have changed
 // the tables meanwhile. So no connection and no cached table survives an election.
-func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
+func (m *Member) lead(ctx context.Context, t *consensus.Term) error {
 	if err := m.opts.memberParts.link.CatchUp(ctx); err != nil {
 		return err
 	}
@@ -224,15 +222,15 @@ func (m *Member) standBy() {
 func (m *Member) updateStandby() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s, store, o := m.Status(), m.brokerGroup.Store(), m.live
-	o.ID = 1 + int64(slices.IndexFunc(s.Peers, func(p replicated.Peer) bool { return p.Addr == s.Addr }))
+	s, store, o := m.brokerGroup.Status(), m.brokerGroup.Store(), m.live
+	o.ID = 1 + int64(slices.IndexFunc(s.Peers, func(p consensus.Peer) bool { return p.Addr == s.Addr }))
 	knowsRules := o.memberParts.link.Current()
 	if knowsRules && m.standby != nil && m.standby.opts.ID == o.ID && m.standby.store == store {
 		return nil
 	}
 	m.stopStandby()
 	listed := o.ID != 0
-	standsBy := s.Role == replicated.Follower || s.Role == replicated.Candidate
+	standsBy := s.Role == consensus.Follower || s.Role == consensus.Candidate
 	if !listed || !s.Voter || !standsBy || !knowsRules {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/peers"
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 )
 
 // memberParts is what the brokers of a member hand on to each other.
@@ -29,17 +29,20 @@ func (m *Member) linkPeers() error {
 	l := &memberParts{rules: rules, first: &m.opts}
 	l.link = peers.New(peers.Options{
 		Dir: m.opts.Dir, Rules: rules, Status: m.statusOnceStarted, Settings: l.liveSettings, Follow: m.followSettings, Logger: m.opts.Logger,
+		Ask: func(ctx context.Context, addr string, request []byte) ([]byte, error) {
+			return m.brokerGroup.Ask(ctx, addr, request)
+		},
 	})
 	m.opts.memberParts, m.live.memberParts = l, l
 	return nil
 }
 
 // statusOnceStarted is Status for a request that may come before StartMember has returned.
-func (m *Member) statusOnceStarted() replicated.Status {
+func (m *Member) statusOnceStarted() consensus.Status {
 	for !m.started.Load() {
 		time.Sleep(time.Millisecond)
 	}
-	return m.Status()
+	return m.brokerGroup.Status()
 }
 
 // compareWithPeers runs the exchange until stop is called.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/network"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // clusterTool sends what mqadmin sends with -c: the same request to one member after the other.
@@ -32,7 +32,7 @@ func newClusterTool(t *testing.T) *clusterTool {
 
 // lead makes a member the leader, and waits until all members serve.
 func (c *clusterTool) lead(place int) {
-	control, err := replicated.NewClient(c.options[c.order[0]].HAProtection)
+	control, err := consensus.NewClient(c.options[c.order[0]].HAProtection)
 	require.NoError(c.t, err)
 	c.await(func() bool {
 		return c.members[c.order[place]].Broker() != nil || control.Transfer(c.t.Context(), c.order, c.order[place]) == nil

@@ -20,7 +20,7 @@ func TestAFileOfRulesAloneIsEnforced(t *testing.T) {
 	resp, err := newClient(t).Call(t.Context(), b.Addr(), sendOf("T", "x"))
 	require.NoError(t, err)
 	require.NotEqual(t, remoting.Success, resp.Code)
-	c := &replica.Copy{Master: b.Addr(), Dir: t.TempDir(), UntilCaughtUp: true, Credentials: &replica.Credentials{AccessKey: "admin", SecretKey: "abc#def"}}
+	c := &replica.Copy{Master: b.Addr(), Dir: t.TempDir(), UntilCaughtUp: true, Credentials: &network.Credentials{AccessKey: "admin", SecretKey: "abc#def"}}
 	require.ErrorContains(t, c.Run(t.Context()), "no open HA port")
 }
 

@@ -12,11 +12,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/broker/internal/remote"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/replica"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // memberSet is a running group without a name server.
@@ -225,7 +225,7 @@ func TestACopyFindsEachLeader(t *testing.T) {
 		g.await(func() bool { return c.Status().Synced >= end || len(ended) > 0 })
 	}
 	copies()
-	g.await(func() bool { return replicated.Transfer(ctx, peers, follower) == nil })
+	g.await(func() bool { return new(consensus.Client).Transfer(ctx, peers, follower) == nil })
 	copies()
 	g.kill(follower)
 	copies()
@@ -248,6 +248,6 @@ func TestAnUnlockedQueueIsFreeAfterATransfer(t *testing.T) {
 	leader := g.put("T")
 	require.Contains(t, ask(remoting.LockBatchQueues, "one"), `"T"`)
 	ask(remoting.UnlockBatchQueues, "one")
-	g.await(func() bool { return replicated.Transfer(t.Context(), []string{leader}, "") == nil })
+	g.await(func() bool { return new(consensus.Client).Transfer(t.Context(), []string{leader}, "") == nil })
 	require.Contains(t, ask(remoting.LockBatchQueues, "two"), `"T"`)
 }

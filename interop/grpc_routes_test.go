@@ -14,7 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/broker/grpcfront"
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 )
 
 // The test logs how long clients need to go on.
@@ -43,7 +43,7 @@ func TestGRPCClientsFindTheNextLeader(t *testing.T) {
 			lead := func(m *trioMember) func() {
 				return func() {
 					if g.leader() != m {
-						require.NoError(t, replicated.Transfer(t.Context(), strings.Split(trioPeers, ","), m.addr))
+						require.NoError(t, new(consensus.Client).Transfer(t.Context(), strings.Split(trioPeers, ","), m.addr))
 					}
 				}
 			}

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/namesrv"
 	"github.com/rocketstore/rocketstore/network"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // clusterCommands are the commands of mqadmin that take -c and change something, by the first digit of the release. After "~" stands
@@ -69,7 +69,7 @@ func TestMqadminChangesABrokerGroupWhicheverMemberLeads(t *testing.T) {
 	}
 }
 
-func startProtectedMembers(t *testing.T, nameServer string, peers []string) (members []*broker.Member, control *replicated.Client) {
+func startProtectedMembers(t *testing.T, nameServer string, peers []string) (members []*broker.Member, control *consensus.Client) {
 	protection := network.Protection{SecretFile: filepath.Join(t.TempDir(), "secret")}
 	require.NoError(t, os.WriteFile(protection.SecretFile, []byte(rand.Text()+rand.Text()), 0o600))
 	for _, self := range peers {
@@ -84,7 +84,7 @@ func startProtectedMembers(t *testing.T, nameServer string, peers []string) (mem
 		t.Cleanup(func() { require.NoError(t, m.Shutdown(t.Context())) })
 		members = append(members, m)
 	}
-	control, err := replicated.NewClient(protection)
+	control, err := consensus.NewClient(protection)
 	require.NoError(t, err)
 	return members, control
 }

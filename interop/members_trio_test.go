@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/namesrv"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 const (
@@ -182,10 +182,10 @@ func (g *trio) await(what string, holds func() bool) {
 }
 
 // status returns the zero value if the member does not answer.
-func (g *trio) status(m *trioMember) replicated.Status {
+func (g *trio) status(m *trioMember) consensus.Status {
 	ctx, cancel := context.WithTimeout(g.t.Context(), 5*time.Second)
 	defer cancel()
-	s, _ := replicated.StatusOf(ctx, m.addr)
+	s, _ := new(consensus.Client).StatusOf(ctx, m.addr)
 	return s
 }
 
@@ -208,7 +208,7 @@ func (g *trio) awaitHealthy() {
 	for _, m := range g.members {
 		g.await(m.addr+" votes and has caught up", func() bool {
 			s := g.status(m)
-			return s.Voter && s.Leader != "" && s.LogEnd >= end && (s.Role == replicated.Follower || s.Serving)
+			return s.Voter && s.Leader != "" && s.LogEnd >= end && (s.Role == consensus.Follower || s.Serving)
 		})
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -51,13 +50,13 @@ func (l *link) markPartial(ctx context.Context) error {
 	if len(topics) == 0 && !l.master.ours {
 		return nil
 	}
-	return (*assembly.Store)(l.store).Compactor().MarkPartial(topics)
+	return l.store.Compactor().MarkPartial(topics)
 }
 
 // addPolicies enters the new compacted topics of a snapshot before the log has caught up, so that retention can work meanwhile.
 // A policy ends only with the whole snapshot, after the topic's deletion has arrived.
 func (w *tableWriter) addPolicies(t *tables) error {
-	service := (*assembly.Store)(w.store).Compactor()
+	service := w.store.Compactor()
 	if fresh := slices.DeleteFunc(compacted.In(&t.topics), service.Has); len(fresh) > 0 {
 		own := &config.Topics{Line: w.store.Dialect().Name}
 		if _, err := config.Load(w.fsys, own); err != nil {
@@ -82,7 +81,7 @@ func (l *link) warnPartial() {
 		return
 	}
 	l.tables.warned = true
-	for _, n := range (*assembly.Store)(l.store).Compactor().Partial() {
+	for _, n := range l.store.Compactor().Partial() {
 		l.Logger.Warn(n.Text, "file", n.File)
 	}
 }

@@ -46,7 +46,8 @@ func TestACopyLearnsThePolicyBeforeItDeletes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, disk, ended := startJavaMaster(t), memfs.New(), make(chan error, 1)
 		c := m.copyTo(disk)
-		c.UntilCaughtUp, c.TablesEvery, c.Store.Retention.MaxBytes, c.Store.Compaction.Every = false, 20*time.Second, segment, time.Minute
+		c.SetTablesEvery(20 * time.Second)
+		c.UntilCaughtUp, c.Store.Retention.MaxBytes, c.Store.Compaction.Every = false, segment, time.Minute
 		ctx, cancel := context.WithCancel(t.Context())
 		defer func() { cancel(); require.ErrorIs(t, <-ended, context.Canceled) }()
 		go func() { ended <- c.Run(ctx) }()

@@ -26,53 +26,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Credentials sign requests to a broker that has access rules.
-//
-// Its fields:
-//
-//	AccessKey, SecretKey string
-//	// SecurityToken is sent and signed if it is not empty.
-//	SecurityToken string
-type Credentials = network.Credentials
-
-// CertificateFiles names the PEM files from which a TLS configuration is built.
-//
-// Its fields:
-//
-//	// CertFile and KeyFile are the certificate chain and its private key, which must not be encrypted.
-//	CertFile, KeyFile string
-//	// TrustFile has the certificates that may sign the peer's certificate. Empty: the system's for a client, none for a
-//	// server.
-//	TrustFile string
-//	// ClientAuth is what a server requires of its clients, like Java's tls.server.need.client.auth: "" or "none",
-//	// "optional", "require".
-//	ClientAuth string
-//	// Every is the time between two checks of the files. Default 1 s.
-//	Every time.Duration
-//	// Logger receives reloads and files that cannot be loaded. Default: discard.
-//	Logger *slog.Logger
-//
-// Its methods:
-//
-//	ClientConfig() (*tls.Config, error)
-//	Config() (*tls.Config, error)
-type CertificateFiles = remoting.CertificateFiles
-
-// Protection names the credentials for a protected HA port. Set SecretFile to the file with the broker's secret, or TLSDir
-// to a folder with ca.crt, tls.crt and tls.key.
-//
-// Its fields:
-//
-//	// SecretFile holds one line of at least 32 random characters, the same on all sides. Further lines of the form
-//	// "accept SECRET" admit peers with another secret while the secret is changed. Setting: haSecretFile.
-//	SecretFile string
-//	// TLSDir holds the PEM files ca.crt, tls.crt and tls.key. Every certificate that ca.crt has signed is admitted.
-//	// The last two files are read again after a change. Setting: haTLSDir.
-//	TLSDir string
-type Protection = network.Protection
-
-// Copy keeps a store directory equal to that of a running broker. Master and Dir are required. Do not change the fields
-// during [Copy.Run].
+// Copy keeps a store directory equal to that of a running broker. Topics, groups, offsets and delay progress follow every
+// five seconds. Master and Dir are required. Do not change the fields during [Copy.Run].
 type Copy struct {
 	// Master is the broker's host:port, as clients know it. For a replicated broker, name any member, or several separated
 	// by commas. The copy learns the other members and follows the leader, unless HAAddr is set.
@@ -86,19 +41,18 @@ type Copy struct {
 	Store rocketstore.Options
 	// UntilCaughtUp makes Run return once the copy has everything that the master had when Run connected.
 	UntilCaughtUp bool
-	// TablesEvery is the interval between copies of topics, groups, offsets and delay progress. Default 5 s.
-	TablesEvery time.Duration
 	// Credentials and TLS apply to requests on the client port.
-	Credentials *Credentials
+	Credentials *network.Credentials
 	TLS         *tls.Config
 	// Protection applies to the HA port. With it, the copy refuses an unprotected master.
-	Protection Protection
+	Protection network.Protection
 	// Dial opens the connections to both ports. Default: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Logger receives breaks of the connection. Default: discard.
 	Logger *slog.Logger
 
 	keys        *protect.Keys // loaded from Protection
+	tablesEvery time.Duration // tests change it
 	tracker     tracker
 	brokerGroup brokerGroup
 }
@@ -113,8 +67,8 @@ func (c *Copy) Status() Status { return c.tracker.snapshot() }
 // [ErrBehind], [ErrInvalid], [ErrUnsupported] or an error of the store.
 func (c *Copy) Run(ctx context.Context) error {
 	hasTarget := c.Dir != "" || c.Store.FS != nil
-	if c.Master == "" || !hasTarget || c.TablesEvery < 0 {
-		return errors.New("replica: a Copy needs Master and Dir, and TablesEvery must not be negative")
+	if c.Master == "" || !hasTarget {
+		return errors.New("replica: a Copy needs Master and Dir")
 	}
 	keys, err := protect.Load(c.Protection, c.Logger)
 	if err != nil {
@@ -150,7 +104,7 @@ func (c *Copy) Run(ctx context.Context) error {
 }
 
 // opener opens the store of a copy.
-type opener func() (*rocketstore.Store, error)
+type opener func() (*assembly.Store, error)
 
 // prepareStore asks the master for the options of the store.
 func (c *Copy) prepareStore(ctx context.Context, m *master) (opener, error) {
@@ -176,7 +130,7 @@ func (c *Copy) prepareStore(ctx context.Context, m *master) (opener, error) {
 	keeps := settings.Get("keepUnconsumed") // RocketMQ has no such rule
 	o.Retention.KeepUnconsumed = o.Retention.KeepUnconsumed || keeps == "true"
 	o.Wiring.Guest = keeps == ""
-	return func() (*rocketstore.Store, error) {
+	return func() (*assembly.Store, error) {
 		o := o
 		if err := c.adoptCompaction(&o.Compaction, settings); err != nil {
 			return nil, err
@@ -186,10 +140,12 @@ func (c *Copy) prepareStore(ctx context.Context, m *master) (opener, error) {
 			return nil, &remedy.ContradictionError{Option: wrong.Option, File: wrong.File, Err: fmt.Errorf(
 				"the master has segments of %d bytes, but this copy was made with another size; copy into an empty directory", o.SegmentSize)}
 		}
-		if err == nil {
-			(*assembly.Store)(s).Compactor().KnowUpTo(0)
+		if err != nil {
+			return nil, err
 		}
-		return s, err
+		store := (*assembly.Store)(s)
+		store.Compactor().KnowUpTo(0)
+		return store, nil
 	}, nil
 }
 
@@ -231,7 +187,7 @@ func (c *Copy) followMaster(ctx context.Context, writer *tableWriter, reopen ope
 		writer.fsys = fsys
 	}
 	if last := writer.store.Report().LastRecord; last >= 0 {
-		for r, err := range (*assembly.Store)(writer.store).Records(last) {
+		for r, err := range writer.store.Records(last) {
 			if err != nil {
 				return err
 			}

@@ -16,5 +16,5 @@
 // with [rocketstore.Store.Truncate].
 //
 // The protocol has no authentication and no encryption. Every peer of Feed can read all messages. A rocketstore broker
-// can wrap it in TLS; see [Protection].
+// can wrap it in TLS; see [Copy].Protection.
 package replica

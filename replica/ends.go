@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -30,12 +30,12 @@ func (l *link) copyEnds(ctx context.Context, t *tables) error {
 	}
 	next := derive.NextOffsets{}
 	for q, end := range ends {
-		if own, _ := l.store.Queue(q.Topic, q.ID); own.Max < end {
+		if own, _ := (*rocketstore.Store)(l.store).Queue(q.Topic, q.ID); own.Max < end {
 			next.Raise(q.Topic, q.ID, end)
 		}
 	}
 	if len(next) > 0 {
-		err = (*assembly.Store)(l.store).ContinueQueues(ctx, next, derive.ReadOffsets(&t.offsets))
+		err = l.store.ContinueQueues(ctx, next, derive.ReadOffsets(&t.offsets))
 	}
 	l.tables.hasEnds = err == nil
 	return err
@@ -50,7 +50,7 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 		queues = append(queues, l.deletedQueues()...)
 	}
 	for _, q := range queues {
-		own, _ := l.store.Queue(q.Topic, q.ID)
+		own, _ := (*rocketstore.Store)(l.store).Queue(q.Topic, q.ID)
 		if l.tables.hasEnds && readTo[q.Topic][q.ID] <= own.Max {
 			continue
 		}
@@ -73,14 +73,13 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 
 // deletedQueues returns the copy's queues of deleted topics. The master lists them nowhere, but continues them at their old ends.
 func (l *link) deletedQueues() (deleted []names.Queue) {
-	l.store.Queue(names.CatalogTopic, 0) // waits until the received deletions have taken effect
-	parts := (*assembly.Store)(l.store)
-	for q := range parts.Reader().AllQueues() {
-		if parts.Removals().IsDeleted(q) {
+	(*rocketstore.Store)(l.store).Queue(names.CatalogTopic, 0) // waits until the received deletions have taken effect
+	for q := range l.store.Reader().AllQueues() {
+		if l.store.Removals().IsDeleted(q) {
 			deleted = append(deleted, names.Queue{Topic: q.Topic(), ID: q.ID()})
 		}
 	}
-	parts.Reader().VisitShelved(func(topic string, id int32, _ int64) { deleted = append(deleted, names.Queue{Topic: topic, ID: id}) })
+	l.store.Reader().VisitShelved(func(topic string, id int32, _ int64) { deleted = append(deleted, names.Queue{Topic: topic, ID: id}) })
 	return deleted
 }
 

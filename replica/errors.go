@@ -11,7 +11,7 @@ import (
 var (
 	// ErrBehind means that the master has deleted the part of its log that the copy needs next.
 	ErrBehind = errors.New("the copy is too far behind")
-	// ErrCredentials means that the copy and the HA port do not have matching credentials; see [Protection].
+	// ErrCredentials means that the copy and the HA port do not have matching credentials; see [Copy].Protection.
 	ErrCredentials = protect.ErrCredentials
 	// ErrInvalid means that the peer sent a damaged record or broke the protocol. The invalid bytes are not stored.
 	ErrInvalid = errors.New("invalid data from the peer")
@@ -24,8 +24,7 @@ var (
 type DivergedError struct {
 	// Common is the last record that both have, or nil if the compared range has none.
 	Common *commitlog.Record
-	// End is the physical offset at which the copy's log ends.
-	End int64
+	end    int64 // physical offset at which the copy's log ends
 }
 
 func (e *DivergedError) Error() string {
@@ -34,7 +33,7 @@ func (e *DivergedError) Error() string {
 		return "the copy differs from the master, and no common record was found"
 	}
 	return fmt.Sprintf("the copy differs from the master: the last common record is at %d (topic %s, queue %d, queue offset %d), "+
-		"and the copy has %d bytes after it", r.PhysicalOffset, r.Topic, r.QueueID, r.QueueOffset, e.End-r.PhysicalOffset-int64(r.Size))
+		"and the copy has %d bytes after it", r.PhysicalOffset, r.Topic, r.QueueID, r.QueueOffset, e.end-r.PhysicalOffset-int64(r.Size))
 }
 
 // linkError is a failure that a new connection may cure.

@@ -37,12 +37,13 @@ const linger = 25 * time.Millisecond
 //
 // A segment that is old or emptied by removals waits for the follower, for up to ten minutes. Limits on size do not wait.
 func Feed(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FeedOptions) error {
-	f := &feeder{store: s, conn: timedConn{conn}, started: make(chan struct{}), cuts: (*assembly.Store)(s).Truncations()}
+	store := (*assembly.Store)(s)
+	f := &feeder{store: store, conn: timedConn{conn}, started: make(chan struct{}), cuts: store.Truncations()}
 	if o != nil {
 		f.opts = *o
 	}
 	var leave func()
-	f.hold, leave = (*assembly.Store)(s).Retention().Readers.Add(fmt.Sprint("the live copy at ", conn.RemoteAddr()), math.MaxInt64)
+	f.hold, leave = store.Retention().Readers.Add(fmt.Sprint("the live copy at ", conn.RemoteAddr()), math.MaxInt64)
 	defer leave()
 	return runTogether(ctx, conn, f.readReports, f.sendLog)
 }
@@ -63,7 +64,7 @@ func runTogether(ctx context.Context, conn net.Conn, tasks ...func(context.Conte
 
 // feeder is the master's side of one connection.
 type feeder struct {
-	store   *rocketstore.Store
+	store   *assembly.Store
 	conn    timedConn
 	opts    FeedOptions
 	hold    *retention.Reader // keeps the log that the follower has not confirmed
@@ -128,7 +129,7 @@ func (f *feeder) sendLog(ctx context.Context) error {
 		return ctx.Err()
 	}
 	sendChunk := func(b []byte) error { // at the end of the log this is a heartbeat
-		if (*assembly.Store)(f.store).Truncations() != f.cuts {
+		if f.store.Truncations() != f.cuts {
 			return rocketstore.ErrTruncated // the next connection compares the logs
 		}
 		n := int64(len(b))
@@ -152,7 +153,7 @@ func (f *feeder) awaitGrowth(ctx context.Context) {
 	time.Sleep(linger)
 	ctx, cancel := context.WithTimeout(ctx, heartbeatEvery)
 	defer cancel()
-	if err := (*assembly.Store)(f.store).WaitAppended(ctx, f.sent.Load()+1); err != nil {
+	if err := f.store.WaitAppended(ctx, f.sent.Load()+1); err != nil {
 		wait.For(ctx, time.Second) // the store is stalled, closed or read-only
 	}
 }

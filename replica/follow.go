@@ -39,7 +39,8 @@ func Follow(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FollowO
 	if o == nil {
 		o = &FollowOptions{}
 	}
-	last, err := (*assembly.Store)(s).LastRecord(ctx)
+	store := (*assembly.Store)(s)
+	last, err := store.LastRecord(ctx)
 	if err != nil {
 		_ = conn.Close() // nothing was sent
 		return err
@@ -48,7 +49,7 @@ func Follow(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FollowO
 	if !o.CompareAll {
 		from = max(from, last)
 	}
-	f := newFollower(s, conn, from, o.Synced)
+	f := newFollower(store, conn, from, o.Synced)
 	f.anyStart = end == 0
 	return runTogether(ctx, conn, f.receive, f.sendReports)
 }
@@ -68,11 +69,11 @@ type follower struct {
 }
 
 // newFollower returns a follower that requests the log from a record boundary on.
-func newFollower(s *rocketstore.Store, conn net.Conn, from int64, onSynced func(int64)) *follower {
+func newFollower(s *assembly.Store, conn net.Conn, from int64, onSynced func(int64)) *follower {
 	_, end := s.Bounds()
 	f := &follower{conn: timedConn{conn}, request: from, onSynced: onSynced, grown: make(chan struct{}, 1)}
 	f.log = logWriter{
-		store: s, segmentSize: (*assembly.Store)(s).Log().SegmentSize(), offset: from, ownEnd: end, masterEnd: math.MaxInt64, common: -1,
+		store: s, segmentSize: s.Log().SegmentSize(), offset: from, ownEnd: end, masterEnd: math.MaxInt64, common: -1,
 		pending: make([]byte, 0, chunkSize),
 	}
 	f.matched.Store(-1)

@@ -87,9 +87,7 @@ func (c *Copy) findMaster(ctx context.Context, m *master) (remoting.Fields, erro
 			a.err = linkError{fmt.Errorf("%s is the broker %s, want %s", a.from.addr, name, g.name)}
 		case a.err == nil:
 			m.addr, m.javaTimer, m.hasModes, m.ours, g.name = a.from.addr, a.from.javaTimer, a.from.hasModes, a.from.ours, name
-			if peers != nil { // a member of an earlier release lists none
-				g.peers = peers
-			}
+			g.peers = peers
 			return a.settings, nil
 		case errors.Is(a.err, ErrUnsupported):
 			return nil, a.err

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
@@ -20,16 +19,15 @@ var errCaughtUp = errors.New("caught up")
 type link struct {
 	*Copy
 	master *master
-	store  *rocketstore.Store
+	store  *assembly.Store
 	tables *tableWriter
 
-	initial     masterState   // when the link began
-	ownEnd      int64         // end of the copy's log when the link began
-	synced      atomic.Int64  // raised by the follower
-	progressed  chan struct{} // signals that synced has risen
-	answered    bool          // the HA port sent a frame; valid after run
-	haAddr      string
-	olderMaster bool // it sends nothing but the log
+	initial    masterState   // when the link began
+	ownEnd     int64         // end of the copy's log when the link began
+	synced     atomic.Int64  // raised by the follower
+	progressed chan struct{} // signals that synced has risen
+	answered   bool          // the HA port sent a frame; valid after run
+	haAddr     string
 }
 
 func (l *link) run(ctx context.Context) (err error) {
@@ -79,14 +77,14 @@ func (l *link) findStart(ctx context.Context) (int64, error) {
 	case end <= l.initial.start:
 		return 0, behind(end, l.initial.start)
 	case start >= l.initial.end:
-		return 0, &DivergedError{End: end}
+		return 0, &DivergedError{end: end}
 	}
-	at, err := (*assembly.Store)(l.store).LastRecord(ctx)
+	at, err := l.store.LastRecord(ctx)
 	if err != nil {
 		return 0, err
 	}
 	// After the last record, try the first of each segment. Those are record boundaries in every log.
-	size := (*assembly.Store)(l.store).Log().SegmentSize()
+	size := l.store.Log().SegmentSize()
 	for ; at > l.initial.start && at >= start; at = (at - 1) / size * size {
 		if at >= l.initial.end {
 			continue
@@ -143,7 +141,7 @@ func (l *link) copyTables(ctx context.Context) error {
 			return err
 		}
 		if !staged {
-			(*assembly.Store)(l.store).Compactor().KnowUpTo(t.state.end)
+			l.store.Compactor().KnowUpTo(t.state.end)
 		}
 		if err := l.awaitSynced(ctx, t.state.end); err != nil {
 			return err
@@ -166,7 +164,7 @@ func (l *link) copyTables(ctx context.Context) error {
 		if l.UntilCaughtUp {
 			return errCaughtUp
 		}
-		wait.For(ctx, cmp.Or(l.TablesEvery, 5*time.Second))
+		wait.For(ctx, cmp.Or(l.tablesEvery, 5*time.Second))
 	}
 }
 

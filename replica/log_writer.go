@@ -19,7 +19,7 @@ import (
 // logWriter assembles a master's bytes into whole records and checks them. It compares the records that the copy
 // already has, and appends the others.
 type logWriter struct {
-	store       *rocketstore.Store
+	store       *assembly.Store
 	segmentSize int64
 	ownEnd      int64     // end of the copy's log when the connection began
 	masterEnd   int64     // end of the master's log at that time, or MaxInt64 if unknown
@@ -76,7 +76,7 @@ func (w *logWriter) flush(ctx context.Context) error {
 // restartQueue prepares for a queue's first message. If the queue exists, the master has deleted its topic and created
 // it again.
 func (w *logWriter) restartQueue(ctx context.Context, q names.Queue, at int64) error {
-	old, err := w.store.Get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: math.MaxInt64}) // only the bounds
+	old, err := (*rocketstore.Store)(w.store).Get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: math.MaxInt64}) // only the bounds
 	if old.Status == rocketstore.NoMatchedLogicQueue {
 		return nil // also if a put would refuse the name
 	}
@@ -86,7 +86,7 @@ func (w *logWriter) restartQueue(ctx context.Context, q names.Queue, at int64) e
 	if w.restarts != nil {
 		w.restarts.add(q, at)
 	}
-	return (*assembly.Store)(w.store).DropQueue(ctx, q.Topic, q.ID, at)
+	return w.store.DropQueue(ctx, q.Topic, q.ID, at)
 }
 
 // startsQueue reports whether r is the first message of a queue.
@@ -164,13 +164,13 @@ func (w *logWriter) appendRange(ctx context.Context, from, to int) error {
 	if first >= int64(to) {
 		return nil
 	}
-	return (*assembly.Store)(w.store).AppendRaw(ctx, w.offset+first, w.pending[first:to])
+	return w.store.AppendRaw(ctx, w.offset+first, w.pending[first:to])
 }
 
 func (w *logWriter) diverged() error {
-	e := &DivergedError{End: w.ownEnd}
+	e := &DivergedError{end: w.ownEnd}
 	if w.common >= 0 {
-		for r, err := range (*assembly.Store)(w.store).Records(w.common) {
+		for r, err := range w.store.Records(w.common) {
 			if err != nil {
 				return err
 			}

@@ -126,8 +126,8 @@ func (m *master) haAddr(settings remoting.Fields) (string, error) {
 }
 
 // hasRecord reports whether the master confirms that it has the record of s at a physical offset.
-func (m *master) hasRecord(ctx context.Context, s *rocketstore.Store, offset int64) (bool, error) {
-	own, err := (*assembly.Store)(s).RawAt(offset)
+func (m *master) hasRecord(ctx context.Context, s *assembly.Store, offset int64) (bool, error) {
+	own, err := s.RawAt(offset)
 	if err != nil {
 		return false, nil // a blank or damage; the comparison starts earlier
 	}

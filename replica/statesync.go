@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
@@ -19,7 +18,7 @@ import (
 
 // RocketMQ's protocol carries only the commit log. A copy that begins late fetches the catalog and the compaction logs of a
 // rocketstore master on further connections. It sends one of these instead of the first report, and the master repeats it.
-// Then the copy sends the start of its log, and the master the state. An older release answers as to any offset outside its log.
+// Then the copy sends the start of its log, and the master the state.
 const (
 	requestCatalog    int64 = -0x5253_0001
 	requestCompaction int64 = -0x5253_0002
@@ -32,11 +31,8 @@ const (
 	lastAttempts, lastPause = 5, time.Second
 )
 
-var (
-	// errStaged ends a link whose store must close, so that the master's compaction logs can take the place of its own.
-	errStaged      = errors.New("the compaction logs have arrived")
-	errOlderMaster = errors.New("the master runs an older release")
-)
+// errStaged ends a link whose store must close, so that the master's compaction logs can take the place of its own.
+var errStaged = errors.New("the compaction logs have arrived")
 
 // sendState answers such a request.
 func (f *feeder) sendState(ctx context.Context, request int64) (err error) {
@@ -50,19 +46,18 @@ func (f *feeder) sendState(ctx context.Context, request int64) (err error) {
 	if _, end := f.store.Bounds(); logStart < 0 || logStart > end {
 		return fmt.Errorf("%w: the follower's log starts at offset %d, but this one ends at %d", ErrInvalid, logStart, end)
 	}
-	parts := (*assembly.Store)(f.store)
 	if request == requestCatalog {
-		err = statesync.SendCatalog(ctx, parts.Removals(), f.conn, logStart)
+		err = statesync.SendCatalog(ctx, f.store.Removals(), f.conn, logStart)
 	} else {
-		err = parts.Compactor().Share(ctx, f.conn, logStart)
+		err = f.store.Compactor().Share(ctx, f.conn, logStart)
 	}
 	return cmp.Or(err, statesync.ErrSent)
 }
 
 // fetchState gets what a late copy lacks, if that is due. It reports whether compaction logs are staged.
 func (l *link) fetchState(ctx context.Context) (staged bool, err error) {
-	service, w := (*assembly.Store)(l.store).Compactor(), l.tables
-	if !l.master.ours || time.Since(w.fetchedAt) < fetchEvery || l.olderMaster || !service.IsPartial() {
+	service, w := l.store.Compactor(), l.tables
+	if !l.master.ours || time.Since(w.fetchedAt) < fetchEvery || !service.IsPartial() {
 		return false, nil
 	}
 	service.KnowUpTo(0) // the master's files must reach up to the log
@@ -94,16 +89,13 @@ func (l *link) fetch(ctx context.Context, name string, request int64, adopt func
 		return err
 	}
 	f.Failed = func(err error) {
-		if errors.Is(err, errOlderMaster) {
-			l.olderMaster = true
-		} else if l.Logger != nil && ctx.Err() == nil {
+		if l.Logger != nil && ctx.Err() == nil {
 			l.Logger.Warn("the copy may lack old keys and values; will retry", "err", err)
 		}
 	}
 	err = f.Run(ctx)
 	for n := 1; l.UntilCaughtUp && n < lastAttempts; n++ {
-		retryMayHelp := err == nil && !done && !l.olderMaster
-		if !retryMayHelp || !wait.For(ctx, lastPause) {
+		if err != nil || done || !wait.For(ctx, lastPause) {
 			break
 		}
 		err = f.Run(ctx)
@@ -123,7 +115,7 @@ func (l *link) request(ctx context.Context, request int64) (io.ReadCloser, error
 		err = binary.Read(conn, binary.BigEndian, &answer)
 	}
 	if err != nil || answer != request {
-		return nil, cmp.Or(err, errOlderMaster)
+		return nil, cmp.Or(err, errors.New("the master does not know this request; upgrade it"))
 	}
 	return conn, binary.Write(conn, binary.BigEndian, l.tables.fetchedFor)
 }
@@ -143,7 +135,7 @@ func (l *link) adoptCatalog(from io.Reader) error {
 		return fmt.Errorf("%w: the copy has deleted segments meanwhile", compactor.ErrTransfer)
 	}
 	table.Revert(catalog.Record{Entries: later}, own)
-	return (*assembly.Store)(l.store).AdoptCatalog(table.AppendTo(nil))
+	return l.store.AdoptCatalog(table.AppendTo(nil))
 }
 
 // install replaces the store by one with the staged compaction logs.
@@ -161,5 +153,5 @@ func (w *tableWriter) install(ctx context.Context, reopen opener) error {
 		return err
 	}
 	w.store, w.hasEnds = s, false
-	return (*assembly.Store)(s).Compactor().Anchor(ctx)
+	return s.Compactor().Anchor(ctx)
 }

@@ -93,10 +93,10 @@ func TestALateCopyThatIsToEndAsksAgainAfterAFailure(t *testing.T) {
 	})
 }
 
-// olderMaster shows Feed an unknown negative offset in the place of a request.
-type olderMaster struct{ net.Conn }
+// deafMaster shows Feed an unknown negative offset in the place of a request.
+type deafMaster struct{ net.Conn }
 
-func (c olderMaster) Read(b []byte) (int, error) {
+func (c deafMaster) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if b[0] == 0xff {
 		b[0] = 0x80
@@ -104,10 +104,10 @@ func (c olderMaster) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func TestALateCopyBecomesWholeOnceItsMasterIsUpgraded(t *testing.T) {
+func TestALateCopyBecomesWholeOnceItsMasterAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, disk, log := startExpiredMaster(t), memfs.New(), new(strings.Builder)
-		c := m.copyByFeed(t, disk, func(conn net.Conn) net.Conn { return olderMaster{conn} })
+		c := m.copyByFeed(t, disk, func(conn net.Conn) net.Conn { return deafMaster{conn} })
 		c.Logger = slog.New(slog.NewTextHandler(log, nil))
 		require.NoError(t, c.Run(t.Context()))
 		require.Contains(t, log.String(), "topics C may lack old keys")

@@ -72,7 +72,7 @@ func (m *master) fetch(ctx context.Context, code int32, t config.Table, h *confi
 
 // tableWriter saves snapshots of the master's tables in the copy.
 type tableWriter struct {
-	store    *rocketstore.Store
+	store    *assembly.Store
 	fsys     mappedfile.FS // the store's directory
 	master   *master
 	previous *tables // the last snapshot that was saved, or nil
@@ -121,7 +121,7 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 
 // setDelays adopts the progress of the delay levels. A master of ours also tells what it has delivered ahead of a waiting message.
 func (w *tableWriter) setDelays(t *tables, ends map[names.Queue]int64) {
-	own, master := (*assembly.Store)(w.store).Progress(), progress.Of(&t.offsets, &t.delays)
+	own, master := w.store.Progress(), progress.Of(&t.offsets, &t.delays)
 	for _, d := range append(own.Delays(), master.Delays()...) {
 		d = master.Delay(d.Level)
 		d.Offset = min(d.Offset, ends[names.Queue{Topic: names.ScheduleTopic, ID: int32(d.Level - 1)}])
@@ -146,7 +146,7 @@ func dropNewerDefaults(groups *config.SubscriptionGroups) {
 // pruneQueues drops the queues that the master deleted with their topics. It returns the ends of the other queues.
 func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[names.Queue]int64, error) {
 	ends := map[names.Queue]int64{}
-	for q, err := range w.store.Queues(ctx) {
+	for q, err := range (*rocketstore.Store)(w.store).Queues(ctx) {
 		if err != nil {
 			return nil, err
 		}
@@ -164,7 +164,7 @@ func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[names.Que
 		if deleted, _ := w.master.lacksQueue(ctx, q); !deleted {
 			continue // the master may still have the queue
 		}
-		if err := (*assembly.Store)(w.store).DropQueue(ctx, q.Topic, q.ID, before); err != nil {
+		if err := w.store.DropQueue(ctx, q.Topic, q.ID, before); err != nil {
 			return nil, err
 		}
 		delete(ends, q)
@@ -174,7 +174,7 @@ func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[names.Que
 
 // setOffsets adopts the groups' progress. No offset may pass the end of its queue, or the group would skip new messages.
 func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
-	w.store.ForgetConsumerOffsets(func(topic, group string) bool {
+	(*rocketstore.Store)(w.store).ForgetConsumerOffsets(func(topic, group string) bool {
 		_, hasOffsets := t.offsets.Table.Get(topic + "@" + group)
 		_, hasTopic := t.topics.Table.Get(topic)
 		_, hasGroup := t.consumerGroups.Table.Get(group)
@@ -193,7 +193,7 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 			if offset < own && !names.ReadByStore(topic) && w.wasLost(t, q, offset) {
 				offset, ahead[q] = own, true
 			}
-			(*assembly.Store)(w.store).SetOffset(topic, group, id, min(offset, w.endOf(q.Queue, ends)))
+			w.store.SetOffset(topic, group, id, min(offset, w.endOf(q.Queue, ends)))
 		}
 	}
 	w.ahead = ahead
@@ -201,13 +201,13 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 	if end := ends[names.Queue{Topic: names.BatchTopic, ID: batchlog.TrailerQueue}]; end > 0 {
 		w.removeOffsets(t)
 		next, _ := t.offsets.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue)
-		w.store.SetConsumerOffset(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue, min(next, end))
+		(*rocketstore.Store)(w.store).SetConsumerOffset(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue, min(next, end))
 	}
 }
 
 // removeOffsets removes the offsets that the master has removed. The copy may have them from an earlier batch.
 func (w *tableWriter) removeOffsets(t *tables) {
-	progress := (*assembly.Store)(w.store).Progress()
+	progress := w.store.Progress()
 	for _, o := range progress.List() {
 		_, has := t.offsets.At(o.Topic, o.Group, o.QueueID)
 		q := groupQueue{names.Queue{Topic: o.Topic, ID: o.QueueID}, o.Group}
@@ -226,7 +226,7 @@ func (w *tableWriter) endOf(q names.Queue, ends map[names.Queue]int64) int64 {
 	if end, listed := ends[q]; listed {
 		return end
 	}
-	if info, live := w.store.Queue(q.Topic, q.ID); !live {
+	if info, live := (*rocketstore.Store)(w.store).Queue(q.Topic, q.ID); !live {
 		return info.Max
 	}
 	return 0 // the queue is newer than the snapshot

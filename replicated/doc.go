@@ -3,7 +3,7 @@
 //
 //	m, err := replicated.Start(ctx, &replicated.Options{
 //		Dir: "store", Name: "shop", Self: "a:10911", Peers: []string{"a:10911", "b:10911", "c:10911"},
-//		Protection: replicated.Protection{SecretFile: "secret"},
+//		Protection: network.Protection{SecretFile: "secret"},
 //		Lead: func(ctx context.Context, t *replicated.Term) error {
 //			return serve(ctx, t.Store()) // puts work until ctx ends
 //		},
@@ -16,8 +16,7 @@
 // Each member's directory is an ordinary store with one more folder, raft. The commit logs are equal byte for byte, and
 // hold only what a majority has agreed on. Consumer offsets reach the other members once a second.
 //
-// Members talk on one TCP port, [PortOffset] above the port in their address. Beyond loopback it needs
-// [Options].Protection, which authenticates and encrypts. Tools then call it through a [Client].
-//
-// To read the source, begin with the account of the raft state machine at the head of fsm.go.
+// Members talk on one TCP port, 3 above the port in their address. Beyond loopback it needs [Options].Protection, which
+// authenticates and encrypts. The command "storectl members" calls that port: it shows and changes the members, and recovers a
+// group that has lost its majority.
 package replicated

@@ -5,6 +5,7 @@ import (
 	"log"
 
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -12,7 +13,7 @@ import (
 func ExampleStart() {
 	m, err := replicated.Start(context.Background(), &replicated.Options{
 		Dir: "store", Name: "shop", Self: "a:10911", Peers: []string{"a:10911", "b:10911", "c:10911"},
-		Protection: replicated.Protection{SecretFile: "secret"},
+		Protection: network.Protection{SecretFile: "secret"},
 		Lead: func(ctx context.Context, t *replicated.Term) error {
 			_, err := t.Store().Put(ctx, &message.Message{Topic: "Events", Body: []byte("a new leader")})
 			return err // without an error, two machines have the message
@@ -23,15 +24,4 @@ func ExampleStart() {
 	}
 	<-m.Done()
 	log.Fatal(m.Err())
-}
-
-// The members run with the same secret in Options.Protection.
-func ExampleNewClient() {
-	c, err := replicated.NewClient(replicated.Protection{SecretFile: "/etc/shop/secret"})
-	if err == nil {
-		err = c.Transfer(context.Background(), []string{"a:10911"}, "b:10911")
-	}
-	if err != nil {
-		log.Fatal(err)
-	}
 }

@@ -2,301 +2,103 @@ package replicated
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"math"
-	"net"
-	"sync"
-	"sync/atomic"
+	"log/slog"
+	"net/netip"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/state/compacted"
-	"github.com/rocketstore/rocketstore/internal/sys/grace"
-	"github.com/rocketstore/rocketstore/internal/sys/wait"
-	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
-	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/consensus"
+	"github.com/rocketstore/rocketstore/network"
 )
 
-// Member is one running member of a group. Its methods may be called from many goroutines.
-type Member struct {
-	opts     Options
-	from     *caller // its side of the connections that it opens
-	guard    guard
-	hasData  atomic.Bool // the directory had messages or topics, but no group
-	ctx      context.Context
-	stop     context.CancelCauseFunc
-	tasks    sync.WaitGroup
-	incoming chan net.Conn // connections for raft
-	leaving  atomic.Bool   // Close was called
-	removed  atomic.Bool   // the leader no longer lists it
-	done     chan struct{}
-	closeErr error // set before done is closed
+// Errors to test for with errors.Is.
+var (
+	// ErrNotLeader reports that a member does not lead, or lost the lead during a change.
+	ErrNotLeader = consensus.ErrNotLeader
+	// ErrUnknownOutcome comes with ErrNotLeader if the next leader may still store the messages or the table.
+	ErrUnknownOutcome = consensus.ErrUnknownOutcome
+	// ErrDiverged reports that a member has stopped, because its log differs from what the majority agreed on.
+	ErrDiverged = consensus.ErrDiverged
+)
 
-	machine atomic.Pointer[assembly.Store]   // nil until the store is open
-	raft    atomic.Pointer[raft.Raft]        // nil until raft runs
-	term    atomic.Pointer[Term]             // nil unless the member leads
-	files   *raftdir.Dir                     // set before raft
-	newest  atomic.Pointer[raftdir.Position] // of all members; see findGoal
-
-	appliedBytes atomic.Int64                   // size of the entries since the last snapshot
-	restored     atomic.Pointer[assembly.Store] // the last one whose queues have got the group's offsets
-
-	writing sync.Mutex                      // held while the tables' files change; taken before mu
-	written map[string][]byte               // their content
-	policy  atomic.Pointer[compacted.Saved] // nil until a topic is compacted
-
-	applying sync.Mutex // held by fsm, and by replaceLost, which acts for it
-
-	health        health
-	peerRepairs   peerRepairs
-	confirmations confirmations
-
-	warned sync.Map // texts that warnOnce has logged
-
-	mu       sync.Mutex // never held while waiting for the disk or the network
-	identity identity   // does not change once the store is open
-	state    *state     // fsm reads it without the lock
-	copying  uint64     // index of the snapshot whose log is being copied, or 0
-	waiting  string
+// Options configure a [Member]. Dir, Name, Peers and Self are required.
+type Options struct {
+	// Dir is the store directory. It is created if necessary.
+	Dir string
+	// Name is the name of the group.
+	Name string
+	// Peers holds the host:port of all members, the same list everywhere. Once the group exists, the list only serves to
+	// find it; "storectl members" changes the members.
+	Peers []string
+	// Self is this member's entry in Peers.
+	Self string
+	// BindAddress is the host to listen on and to connect from. Default: the host of Self.
+	BindAddress string
+	// Allowed lists the networks that may connect. Default: all.
+	Allowed []netip.Prefix
+	// Protection makes the member encrypt its connections and require credentials. A running group gets it by a restart of
+	// one member after the other. Without it, a member listens only on loopback.
+	Protection network.Protection
+	// Store holds the store's options. A new member takes unset sizes, the dialect and the delay levels from the group.
+	// FS, ReadOnly and LockWait are not supported; instead of Tables, use [Term.LoadTable].
+	Store rocketstore.Options
+	// ElectionTimeout is how long a leader may be silent. A failover takes one to three times as long. Default 750 ms.
+	ElectionTimeout time.Duration
+	// Lead is called each time this member becomes the leader, and must return soon after ctx ends. An error other than
+	// [ErrNotLeader] before that stops the member.
+	Lead func(ctx context.Context, t *Term) error
+	// Logger receives elections, changes of members and failures. Default: only errors, to [slog.Default].
+	Logger *slog.Logger
 }
+
+// Member is one running member of a group. Its methods may be called from many goroutines.
+type Member consensus.Member
 
 // Start listens and returns. In the background the member opens its store, and founds, joins or resumes its group.
 // [Member.Status] shows how far it is. ctx bounds only the call, which waits until the name to listen on leads to this machine.
 func Start(ctx context.Context, o *Options) (*Member, error) {
-	opts, err := o.withDefaults()
-	if err != nil {
-		return nil, err
+	if o == nil {
+		o = new(Options)
 	}
-	m := newMember(context.WithoutCancel(ctx), opts)
-	if err := m.examineDirectory(); err != nil {
-		return nil, err
+	c := &consensus.Options{
+		Dir: o.Dir, Name: o.Name, Peers: o.Peers, Self: o.Self, BindAddress: o.BindAddress, Allowed: o.Allowed, Protection: o.Protection,
+		Store: o.Store, ElectionTimeout: o.ElectionTimeout, Logger: o.Logger,
 	}
-	if err := m.dropEmptyStore(ctx); err != nil {
-		return nil, err
+	if lead := o.Lead; lead != nil {
+		c.Lead = func(ctx context.Context, t *consensus.Term) error { return lead(ctx, (*Term)(t)) }
 	}
-	if err := m.loadProtection(); err != nil {
-		return nil, err
-	}
-	l, err := m.listen(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("open the group's port: %w", err)
-	}
-	own := l.Addr().(*net.TCPAddr)
-	m.from = &caller{keys: m.guard.keys, lenient: m.guard.lenient}
-	if !own.IP.IsUnspecified() {
-		m.from.addr = &net.TCPAddr{IP: own.IP, Zone: own.Zone}
-	}
-	m.offerForwarding()
-	m.tasks.Go(func() { m.accept(l) })
-	go func() {
-		defer close(m.done)
-		m.fail(m.run())
-		m.closeErr = errors.Join(l.Close(), m.release())
-	}()
-	return m, nil
-}
-
-func newMember(ctx context.Context, opts Options) *Member {
-	m := &Member{opts: opts, state: newState(), incoming: make(chan net.Conn), done: make(chan struct{})}
-	m.peerRepairs.damaged = make(chan struct{}, 1)
-	m.ctx, m.stop = context.WithCancelCause(ctx)
-	m.guard.lenient, m.guard.enforce = context.WithCancel(context.Background())
-	if endpoint := peerrpc.EndpointOf(ctx); endpoint != nil {
-		endpoint.Ask = m.callPeer
-	}
-	return m
+	m, err := consensus.Start(ctx, c)
+	return (*Member)(m), err
 }
 
 // Store returns the member's store, or nil before it is open. On a follower, changes fail with [ErrNotLeader] and reads
 // may lag. A follower whose log is damaged or wholly expired, or that fetches lost files, closes its store and
 // opens a new one.
-func (m *Member) Store() *rocketstore.Store {
-	if machine := m.machine.Load(); machine != nil {
-		return (*rocketstore.Store)(machine)
-	}
-	return nil
-}
-
-// Table returns the text of a table's file, such as config/topics.json, as far as the member has applied it, or nil.
-// The caller must not change the text.
-func (m *Member) Table(file string) []byte {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.state.Tables[file]
-}
+func (m *Member) Store() *rocketstore.Store { return (*consensus.Member)(m).Store() }
 
 // Done is closed when the member has stopped and released its files.
-func (m *Member) Done() <-chan struct{} { return m.done }
+func (m *Member) Done() <-chan struct{} { return (*consensus.Member)(m).Done() }
 
 // Err returns why the member has stopped by itself, or nil.
-func (m *Member) Err() error {
-	if err := context.Cause(m.ctx); !errors.Is(err, errClosed) {
-		return err
-	}
-	return nil
-}
+func (m *Member) Err() error { return (*consensus.Member)(m).Err() }
 
 // Close stops the member and closes its store. A leader first waits for [Options].Lead, closes the open work queues, replicates the
 // consumer offsets and hands the lead over. Once ctx has ended, it gives that up after five seconds in which the group has agreed
 // on nothing. A failed handover is not an error of Close; finished work may then repeat, as after any failover.
-func (m *Member) Close(ctx context.Context) error {
-	m.leaving.Store(true)
-	if t := m.term.Load(); t != nil {
-		grace.Wait(ctx, m.done, func() int64 { return int64(t.raft.AppliedIndex()) })
-	}
-	m.stop(errClosed)
-	<-m.done
-	return m.closeErr
-}
+func (m *Member) Close(ctx context.Context) error { return (*consensus.Member)(m).Close(ctx) }
 
-// fail stops the member. The first cause counts.
-func (m *Member) fail(err error) {
-	if errors.Is(err, rocketstore.ErrDiskFull) {
-		err = fmt.Errorf("this member's disk is full; make room and start it again: %w", err)
-	}
-	m.stop(err)
-}
+// Term is a period in which a member leads. It ends with the first change that fails.
+type Term consensus.Term
 
-// run is the member's life. It returns the reason for its end.
-func (m *Member) run() error {
-	if err := m.leaveEmptyGroup(); err != nil {
-		return err
-	}
-	if m.identity.ID == "" {
-		if err := m.enterGroup(); err != nil {
-			return err
-		}
-	}
-	m.peerRepairs.online = true
-	if err := m.openStore(); err != nil { // first, because its lock also guards raft's files
-		return err
-	}
-	if err := m.cutAtExpiredGap(); err != nil {
-		return err
-	}
-	if err := m.startRaft(); err != nil {
-		return err
-	}
-	m.tasks.Go(m.regainVote)
-	m.watchHealth()
-	m.tasks.Go(m.takeSnapshots)
-	m.tasks.Go(m.updateFiles)
-	m.tasks.Go(m.scrub)
-	m.tasks.Go(m.scrubCompaction)
-	m.tasks.Go(m.repairCompaction)
-	m.tasks.Go(m.watchLosses)
-	m.tasks.Go(m.watchRemoval)
-	m.tasks.Go(m.finishSwitching)
-	for !m.leaving.Load() && wait.For(m.ctx, m.tick()) {
-		if m.peerRepairs.reopens.Load() {
-			if err := m.replaceLost(); err != nil {
-				return err
-			}
-		} else if number := m.raft.Load().CurrentTerm(); m.leads(number) && !m.yieldForSegment() {
-			if err := m.lead(number); err != nil && !errors.Is(err, ErrNotLeader) {
-				return err
-			}
-		}
-	}
-	return errClosed
-}
+// Number returns raft's term. Each new leader has a higher one.
+func (t *Term) Number() uint64 { return (*consensus.Term)(t).Number() }
 
-// cachedEntries is how many of the newest entries stay in memory, and the most that travel in one call.
-const cachedEntries = 32
+// Store returns the store. Its changes return once a majority has them, whatever their context does meanwhile.
+func (t *Term) Store() *rocketstore.Store { return (*consensus.Term)(t).Store() }
 
-func (m *Member) raftConfig(id string) *raft.Config {
-	c, timeout := raft.DefaultConfig(), m.opts.ElectionTimeout
-	c.LocalID, c.Logger = raft.ServerID(id), newRaftLogger(m.opts.Logger)
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = timeout, timeout, timeout, m.tick()
-	c.MaxAppendEntries, c.ShutdownOnRemove, c.NoLegacyTelemetry = cachedEntries, false, true
-	c.SnapshotThreshold, c.TrailingLogs = math.MaxUint64, math.MaxUint64 // takeSnapshots decides, by bytes
-	return c
-}
+// LoadTable fills an empty table with what a leader last passed to [rocketstore.Store.SaveTable].
+func (t *Term) LoadTable(table config.Table) error { return (*consensus.Term)(t).LoadTable(table) }
 
-func (m *Member) startRaft() (err error) {
-	if m.files, err = m.openRaftFiles(); err != nil {
-		return err
-	}
-	if err := m.compareStore(); err != nil {
-		return m.explainRaftFiles(err)
-	}
-	c := m.raftConfig(m.identity.ID)
-	t := newTransport(m, c.Logger)
-	r, err := m.newWatchedRaft(c, fsm{m}, m.files.Cache, ballot{m.files, t.LocalAddr()}, m.files.Snapshots, t)
-	if err != nil {
-		return errors.Join(m.explainRaftFiles(err), t.Close())
-	}
-	m.raft.Store(r)
-	return nil
-}
-
-// release closes everything after the member has stopped.
-func (m *Member) release() error {
-	m.tasks.Wait() // before the shutdown, after which raft may never answer a waiting call
-	var errs []error
-	if r := m.raft.Load(); r != nil {
-		errs = append(errs, r.Shutdown().Error())
-	}
-	if m.files != nil {
-		errs = append(errs, m.files.Close())
-	}
-	if s := m.Store(); s != nil {
-		errs = append(errs, m.writeTables(), s.Close(context.Background()))
-	}
-	return errors.Join(errs...)
-}
-
-// leads reports whether raft is the leader in a term that the member has not given up.
-func (m *Member) leads(term uint64) bool {
-	r := m.raft.Load()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && term > m.health.resigned.Load()
-}
-
-// servers returns the members in raft's newest configuration.
-func (m *Member) servers() []raft.Server {
-	if r := m.raft.Load(); r != nil {
-		return r.GetConfiguration().Configuration().Servers
-	}
-	return nil
-}
-
-// current returns the state without its maps, which only the holder of mu may read.
-func (m *Member) current() state {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	s := m.state
-	return state{Index: s.Index, Start: s.Start, End: s.End, Peers: s.Peers, Kinds: s.Kinds, Compaction: s.Compaction}
-}
-
-// setWaiting records and logs what the member waits for.
-func (m *Member) setWaiting(what string) {
-	m.mu.Lock()
-	changed := m.waiting != what
-	m.waiting = what
-	m.mu.Unlock()
-	if changed && what != "" {
-		m.opts.Logger.Info("the member is waiting", "for", what)
-	}
-}
-
-// setCopying gives the member the role Copying, until it installs that state.
-func (m *Member) setCopying(target *state) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.copying = target.Index
-}
-
-// warnOnce logs a problem with another member, unless it has logged the same text before.
-func (m *Member) warnOnce(err error) {
-	if _, known := m.warned.LoadOrStore(err.Error(), true); !known {
-		m.opts.Logger.Warn("a peer cannot take part", "err", err)
-	}
-}
-
-// tick is the interval for looking at raft's role, pollEvery the interval for asking other members.
-func (m *Member) tick() time.Duration      { return m.opts.ElectionTimeout / 10 }
-func (m *Member) pollEvery() time.Duration { return m.opts.ElectionTimeout / 3 }
+// Verify asks a majority whether this member still leads. It returns nil or [ErrNotLeader].
+func (t *Term) Verify() error { return (*consensus.Term)(t).Verify() }

@@ -1,179 +1,65 @@
 package replicated
 
-import (
-	"context"
-	"errors"
-	"slices"
-	"strings"
-	"sync"
-	"time"
-
-	"github.com/hashicorp/raft"
-
-	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
-	"github.com/rocketstore/rocketstore/internal/wire/protect"
-)
+import "github.com/rocketstore/rocketstore/internal/consensus"
 
 // Role is what a member does at present.
 type Role string
 
 // The roles.
 const (
-	Starting  Role = "starting" // looks for its group, or recovers its store
-	Copying   Role = "copying"  // copies the log from another member
-	Follower  Role = "follower"
-	Candidate Role = "candidate"
-	Leader    Role = "leader"
-	Stopped   Role = "stopped"
+	Starting  = Role(consensus.Starting) // looks for its group, or recovers its store
+	Copying   = Role(consensus.Copying)  // copies the log from another member
+	Follower  = Role(consensus.Follower)
+	Candidate = Role(consensus.Candidate)
+	Leader    = Role(consensus.Leader)
+	Stopped   = Role(consensus.Stopped)
 )
 
-func (r Role) takesEntries() bool { return r == Follower || r == Candidate || r == Leader }
-
-// Status is one member's view of itself and its group.
+// Status is one member's view of itself and its group. It has what a probe or a metric needs.
 type Status struct {
-	Name      string `json:"name"`
-	Group     string `json:"group"` // random id of the group; empty before the member has one
-	ID        string `json:"id"`    // random id of the member's directory
-	Addr      string `json:"addr"`
-	Role      Role   `json:"role"`
-	Term      uint64 `json:"term"`
-	Leader    string `json:"leader"`  // address; empty if unknown
-	Serving   bool   `json:"serving"` // it leads and accepts changes
-	Voter     bool   `json:"voter"`
-	HasData   bool   `json:"hasData"`
-	Short     bool   `json:"short"`     // of disk space
-	Applied   uint64 `json:"applied"`   // index of its last change, or of the snapshot that it copies
-	Committed uint64 `json:"committed"` // index; also counts raft's own entries
-	LogStart  int64  `json:"logStart"`
-	LogEnd    int64  `json:"logEnd"`
-	DiskUsed  int64  `json:"diskUsed"`          // bytes
-	DiskTotal int64  `json:"diskTotal"`         // bytes; 0 if unknown
-	Waiting   string `json:"waiting,omitempty"` // what it waits for
-	Layout    Layout `json:"layout"`
-	Peers     []Peer `json:"peers"` // including itself
-
-	Listed   int           `json:"listed"`           // length of its [Options].Peers
-	Stuck    string        `json:"stuck,omitempty"`  // the work in which its disk hangs
-	DiskWait time.Duration `json:"diskWait"`         // the longest stall of its disk that was seen in the last seconds
-	Behind   string        `json:"behind,omitempty"` // describes its lag, if it does not keep up with its leader
-	Findable bool          `json:"findable"`         // [Options].Findable returns true
-	Hidden   bool          `json:"hidden"`           // [Options].Findable returns false
-
-	// Protection is how it treats callers without credentials.
-	Protection ProtectionState `json:"protection"`
-
-	// Differs says how the access rules and live settings of its broker differ from those of other members.
-	Differs string `json:"differs,omitempty"`
-
-	// Mended counts the damaged places of its log and the units of its queues that it has repaired since its start.
-	Mended int64 `json:"mended"`
-
-	// Abstains is true while it takes no part in elections, because its disk may have lost entries.
-	Abstains bool `json:"abstains"`
-	// LastTerm and LastIndex name the newest entry that it has acknowledged.
-	LastTerm  uint64 `json:"lastTerm"`
-	LastIndex uint64 `json:"lastIndex"`
-	// Kinds names the kinds of change that its release knows, beyond those of the first release with groups.
-	Kinds []string `json:"kinds,omitempty"`
+	ID, Addr  string // the ID is random, and belongs to the member's directory
+	Role      Role
+	Term      uint64
+	Leader    string // address; empty if unknown
+	Serving   bool   // it leads and accepts changes
+	Voter     bool
+	LogEnd    int64
+	Peers     []Peer // including itself
+	Listed    int    // length of its [Options].Peers
+	Behind    bool   // it does not keep up with its leader
+	Abstains  bool   // it takes no part in elections, because its disk may have lost entries
+	Stuck     bool   // its disk hangs
+	Short     bool   // of disk space
+	Hidden    bool   // its broker reaches no name server
+	Protected bool   // it refuses callers without credentials
+	Mended    int64  // damaged places of its log and units of its queues that it has repaired since its start
+	Differs   string // how the access rules and live settings of its broker differ from those of other members
+	problem   string
 }
 
-// Peer is one member in the list of a group. Only the leader fills the fields after Voter.
+// Peer is one member in the list of a group.
 type Peer struct {
-	Addr      string `json:"addr"`
-	ID        string `json:"id"` // empty until it has joined
-	Voter     bool   `json:"voter"`
-	Reachable bool   `json:"reachable"`
-	Short     bool   `json:"short"`
-	Role      Role   `json:"role,omitempty"`
-	LogEnd    int64  `json:"logEnd"`
-	Lag       int64  `json:"lag"` // bytes behind the leader; 0 unless Reachable
+	Addr      string
+	Voter     bool
+	Refused   string // why its release may not take part, and what to do
+	Reachable bool   // only the leader knows it
+	Lag       int64  // bytes behind the leader; 0 unless Reachable
 }
+
+// Problem returns why the member is not ready, or "". A ready member serves, or keeps up with a leader and could replace it.
+// Another member's downtime is no problem of this one, so a rolling restart can wait for each member in turn.
+func (s Status) Problem() string { return s.problem }
 
 // Status returns the member's current view. It also answers while the disk hangs.
 func (m *Member) Status() Status {
-	m.mu.Lock()
-	s := Status{
-		Name: m.opts.Name, Group: m.identity.Group, ID: m.identity.ID, Addr: m.opts.Self, Role: Starting,
-		Applied: m.state.Index, Waiting: m.waiting, Layout: m.identity.Layout, Protection: m.guard.state(), Kinds: slices.Clone(m.opts.kinds),
+	s := (*consensus.Member)(m).Status()
+	view := Status{
+		ID: s.ID, Addr: s.Addr, Role: Role(s.Role), Term: s.Term, Leader: s.Leader, Serving: s.Serving, Voter: s.Voter, LogEnd: s.LogEnd,
+		Listed: s.Listed, Behind: s.Behind != "", Abstains: s.Abstains, Stuck: s.Stuck != "", Short: s.Short, Hidden: s.Hidden,
+		Protected: s.Protection == consensus.ProtectionOn, Mended: s.Mended, Differs: s.Differs, problem: s.Problem(),
 	}
-	peers, copying := m.state.Peers, m.copying
-	m.mu.Unlock()
-	if store := m.Store(); store != nil {
-		s.LogStart, s.LogEnd = store.Bounds()
-		if u := m.lastUsage(); u.Total > 0 {
-			s.DiskUsed, s.DiskTotal, s.Short = u.Used, u.Total, m.isShort(u, &s.Layout)
-		}
+	for _, p := range s.Peers {
+		view.Peers = append(view.Peers, Peer{p.Addr, p.Voter, p.Refused, p.Reachable, p.Lag})
 	}
-	s.Mended = m.peerRepairs.count.Load()
-	s.HasData = m.hasData.Load() || s.LogEnd > 0
-	if r := m.raft.Load(); r != nil {
-		leader, _ := r.LeaderWithID()
-		s.Role, s.Term, s.Leader, s.Committed = Role(strings.ToLower(r.State().String())), r.CurrentTerm(), hostPort(leader), r.CommitIndex()
-		said := m.files.Testimony()
-		s.Abstains, s.LastTerm, s.LastIndex = said.Doubt, said.Last.Term, said.Last.Index
-	}
-	if m.ctx.Err() != nil {
-		s.Role = Stopped
-	} else if copying > 0 {
-		s.Role, s.Applied = Copying, copying
-	}
-	if m.removed.Load() {
-		s.Waiting = "`storectl members add`, because it was removed from the group"
-	}
-	if peers == nil {
-		peers = m.opts.Peers
-	}
-	if endpoint := peerrpc.EndpointOf(m.ctx); endpoint != nil {
-		s.Differs = endpoint.Differs()
-	}
-	m.describeHealth(&s)
-	m.describePeers(&s, peers)
-	return s
-}
-
-func (m *Member) describePeers(s *Status, peers []string) {
-	var reports map[string]Status
-	if t := m.term.Load(); t != nil && s.Role == Leader {
-		reports, s.Serving = t.lastReports(), t.serving.Load() && t.number == s.Term
-	}
-	servers := m.servers()
-	for _, addr := range peers {
-		p := Peer{Addr: addr}
-		if i := slices.IndexFunc(servers, func(s raft.Server) bool { return hostPort(s.Address) == addr }); i >= 0 {
-			p.ID, p.Voter = string(servers[i].ID), servers[i].Suffrage == raft.Voter
-		}
-		if r, ok := reports[addr]; ok {
-			p.Reachable, p.Short, p.Role, p.LogEnd, p.Lag = true, r.Short, r.Role, r.LogEnd, max(0, reports[s.Addr].LogEnd-r.LogEnd)
-		}
-		if p.Voter && p.ID == s.ID {
-			s.Voter = true
-		}
-		s.Peers = append(s.Peers, p)
-	}
-}
-
-// survey asks members for their status, all at once. The result holds those that answered, and this member.
-func (m *Member) survey(ctx context.Context, addrs []string) map[string]Status {
-	answers := map[string]Status{m.opts.Self: m.Status()}
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	for i, addr := range addrs {
-		if addr == m.opts.Self || slices.Contains(addrs[:i], addr) {
-			continue
-		}
-		all.Go(func() {
-			resp, err := callStatus(ctx, m.from, addr)
-			if err != nil {
-				if resp.Final || errors.Is(err, protect.ErrNoHandshake) {
-					m.warnOnce(err)
-				}
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			answers[addr] = resp.Status
-		})
-	}
-	all.Wait()
-	return answers
+	return view
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -58,7 +59,7 @@ func divergedCopy(t *testing.T) (b *broker.Broker, masterDir, dir string, common
 	putFollowed(t, s, "T", "DELAY\x011\x02", 2)
 	s.SetConsumerOffset("T", "G", 0, 35)
 	s.SetConsumerOffset("U", "G", 0, 3)
-	(*assembly.Store)(s).SetDelay(assembly.DelayProgress{Level: 1, Offset: 2})
+	(*assembly.Store)(s).SetDelay(progress.Delay{Level: 1, Offset: 2})
 	mustWork(t, "follow", b.Addr(), dir, "--until-caught-up")
 	return startFollowed(t, masterDir), masterDir, dir, common
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
-	"github.com/rocketstore/rocketstore/replicated"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/survey"
 )
@@ -66,13 +66,13 @@ func TestProbesFailForMissingVotersButNotForAnotherMembersRestart(t *testing.T) 
 
 func TestMembersStatusShowsEachMembersProblem(t *testing.T) {
 	t.Parallel()
-	peers := []replicated.Peer{{Addr: "a:1", Voter: true}, {Addr: "b:1", Voter: true}}
-	leader := replicated.Status{Addr: "a:1", Role: replicated.Leader, Serving: true, Voter: true, Findable: true, Peers: peers}
-	for want, s := range map[string]replicated.Status{
+	peers := []consensus.Peer{{Addr: "a:1", Voter: true}, {Addr: "b:1", Voter: true}}
+	leader := consensus.Status{Addr: "a:1", Role: consensus.Leader, Serving: true, Voter: true, Findable: true, Peers: peers}
+	for want, s := range map[string]consensus.Status{
 		"is stuck": {Stuck: "a write"}, "lags": {Behind: "lags"}, "may have lost": {Abstains: true}, "no name server": {Hidden: true},
 		"copy the right file": {Differs: "its access rules differ from those of a:1"},
 	} {
-		s.Addr, s.Role, s.Leader, s.Voter, s.Peers = "b:1", replicated.Follower, "a:1", true, peers
+		s.Addr, s.Role, s.Leader, s.Voter, s.Peers = "b:1", consensus.Follower, "a:1", true, peers
 		rows := survey.Answers{"a:1": {Status: leader}, "b:1": {Status: s}}.Rows()
 		require.Empty(t, rows[0].Problem)
 		require.Contains(t, rows[1].Problem, want)
@@ -111,7 +111,7 @@ func TestTheManualsStatefulSetFitsTheBroker(t *testing.T) {
 	}
 
 	container, port := yamlAt(set, "spec.template.spec.containers.0"), yamlAt(service, "spec.ports.0.port").(int)
-	require.Equal(t, port+replicated.PortOffset, yamlAt(service, "spec.ports.1.port"))
+	require.Equal(t, port+consensus.PortOffset, yamlAt(service, "spec.ports.1.port"))
 	name := yamlAt(set, "metadata.name").(string)
 	var peers, args []string
 	for i := range yamlAt(set, "spec.replicas").(int) {

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -68,7 +69,7 @@ func (s *Store) saveEnds() error {
 
 // groupPastEnd is a group whose offset was past the end of its queue.
 type groupPastEnd struct {
-	ConsumerProgress
+	read    progress.Offset
 	end     int64 // where the queue would have continued
 	next    int64 // where it continues now
 	lowered bool  // the group's offset is next now
@@ -80,11 +81,12 @@ func (g groupPastEnd) warning(file string) recovery.Warning {
 	switch {
 	case g.lowered:
 		outcome = fmt.Sprintf("no lost messages explain that, so the group continues at %d", g.next)
-	case g.Offset <= g.next:
+	case g.read.Offset <= g.next:
 		outcome = fmt.Sprintf("the messages between are lost, so the queue continues at %d", g.next)
 	}
-	text := fmt.Sprintf("group %s has read %s/%d up to %d, but the queue ends at %d; %s", g.Group, g.Topic, g.QueueID, g.Offset, g.end, outcome)
-	return recovery.Warning{Kind: kinds.OffsetPastEnd, File: file, From: g.end, To: g.Offset, Text: text}
+	text := fmt.Sprintf("group %s has read %s/%d up to %d, but the queue ends at %d; %s",
+		g.read.Group, g.read.Topic, g.read.QueueID, g.read.Offset, g.end, outcome)
+	return recovery.Warning{Kind: kinds.OffsetPastEnd, File: file, From: g.end, To: g.read.Offset, Text: text}
 }
 
 // raiseForGroups makes the queues continue after the lost messages that groups have read, in memory.
@@ -93,16 +95,16 @@ func (s *Store) raiseForGroups() (found []*groupPastEnd) {
 	losses := s.losses
 	losses.Copy = s.isFollower()
 	evidence := ends.NewEvidence(s.ends, losses)
-	endOf := func(p ConsumerProgress) int64 { return s.NextOffset(names.Queue{Topic: p.Topic, ID: p.QueueID}) }
+	endOf := func(p progress.Offset) int64 { return s.NextOffset(names.Queue{Topic: p.Topic, ID: p.QueueID}) }
 	for _, p := range s.ConsumerOffsets() {
 		if end := endOf(p); p.Offset > end && ends.Governs(p.Topic) {
 			evidence.AddRead(p.Topic, p.QueueID, p.Offset)
-			found = append(found, &groupPastEnd{ConsumerProgress: p, end: end})
+			found = append(found, &groupPastEnd{read: p, end: end})
 		}
 	}
 	s.log.Hold(func() { evidence.Raise(s.queues) })
 	for _, g := range found {
-		g.next = endOf(g.ConsumerProgress)
+		g.next = endOf(g.read)
 	}
 	return found
 }
@@ -110,9 +112,9 @@ func (s *Store) raiseForGroups() (found []*groupPastEnd) {
 // lowerGroups moves the groups that are still ahead back to the end of their queues. That is saved before the next put.
 func (s *Store) lowerGroups(found []*groupPastEnd) {
 	for _, g := range found {
-		if g.Offset > g.next {
+		if g.read.Offset > g.next {
 			g.lowered = true
-			s.SetOffset(g.Topic, g.Group, g.QueueID, g.next)
+			s.SetOffset(g.read.Topic, g.read.Group, g.read.QueueID, g.next)
 			s.progress.SaveBeforePut()
 		}
 	}

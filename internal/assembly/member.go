@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -24,7 +25,7 @@ import (
 // a [Replicator]. The agreed bytes come back to each member through [Store.AppendRaw], and the progress through statemachine.go.
 
 // Replicator receives every change that a [Member] would otherwise make by itself. Each change returns nil once the group has agreed
-// on it and this member has applied it. Package replicated implements it, and also the interfaces BrokerGroup of the packages
+// on it and this member has applied it. Package consensus implements it, and also the interfaces BrokerGroup of the packages
 // compactor, offsite and peerrepair. The small groups of tests go without those features.
 type Replicator interface {
 	// Append gives the records their offsets and store time, and fills c.Results. The store has already written their offsets
@@ -38,6 +39,8 @@ type Replicator interface {
 	ShareOffsets() error
 	// Expire allows all members to delete the log before a physical offset.
 	Expire(before int64) error
+	// CheckUpgraded returns nil once all members run this release.
+	CheckUpgraded() error
 }
 
 // Change is a list of records that all members store, or none.
@@ -47,7 +50,7 @@ type Change struct {
 	Records []byte
 	Ends    []int
 	// Delay is the progress of the delay level that delivers the records, or nil.
-	Delay *DelayProgress
+	Delay *progress.Delay
 	// Owed marks a delivery, an acknowledgement or a record that retention moves. A group that is short of disk should still take some.
 	Owed bool
 	// Results receives one result for each run.
@@ -85,7 +88,7 @@ func (m *member) propose(ctx context.Context, c *change.Change) error {
 		proposal.Ends = append(proposal.Ends, run.To)
 	}
 	if c.Delay.Level > 0 {
-		proposal.Delay = new(DelayProgress(c.Delay))
+		proposal.Delay = new(c.Delay)
 	}
 	if err := m.Append(ctx, proposal); err != nil {
 		return err
@@ -113,6 +116,15 @@ func (s *Store) allowExpiry(before int64) error {
 		return err
 	}
 	return s.compactor.Secure(context.Background(), service.Deletion{Before: before}) // the group may have agreed on a compacted topic first
+}
+
+// CheckUpgraded returns nil if the store may write what the previous release would misread. Call it before each such write. In a
+// group whose upgrade is unfinished, the error names the members and matches errors.ErrUnsupported. After nil it never fails again.
+func (s *Store) CheckUpgraded() error {
+	if s.Mode() != Member {
+		return nil
+	}
+	return s.member.CheckUpgraded()
 }
 
 // membership returns nil unless a group decides which topics are compacted.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -52,7 +53,7 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 }
 
 // pastUnits reports whether a group may be past the end of its queue. Recovery may still add the units that it has read.
-func (s *opener) pastUnits(p ConsumerProgress) bool {
+func (s *opener) pastUnits(p progress.Offset) bool {
 	_, end := bounds(s.queues.Lookup(p.Topic, p.QueueID))
 	return p.Offset > max(end, s.ends.Next(p.Topic, p.QueueID))
 }

@@ -5,14 +5,8 @@ import (
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 )
-
-// ConsumerProgress is how far a group has read one queue.
-type ConsumerProgress struct {
-	Topic, Group string
-	QueueID      int32
-	Offset       int64 // queue offset that the group reads next
-}
 
 // ConsumerOffset is rocketstore.Store.ConsumerOffset.
 func (s *Store) ConsumerOffset(topic, group string, queueID int32) (int64, bool) {
@@ -28,13 +22,7 @@ func (s *Store) SetOffset(topic, group string, queueID int32, offset int64) {
 
 // ConsumerOffsets returns a copy of all stored offsets in file order, including the store's own: those of
 // [names.TransactionGroup], and one of the group CID_RMQ_SYS_ATOMIC_BATCH once a rocketstore.Batch has had offsets or ids.
-func (s *Store) ConsumerOffsets() []ConsumerProgress {
-	var all []ConsumerProgress
-	for _, o := range s.progress.List() {
-		all = append(all, ConsumerProgress(o))
-	}
-	return all
-}
+func (s *Store) ConsumerOffsets() []progress.Offset { return s.progress.List() }
 
 // ConsumedTopics returns the sorted topics for which a group has stored offsets.
 func (s *Store) ConsumedTopics(group string) []string { return s.progress.Topics(group) }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -17,15 +16,8 @@ import (
 type State struct {
 	// Next holds the next queue offset by topic and queue id. Queue 0 of the topic "" numbers a state table's transactions.
 	Next    map[string]map[int32]int64
-	Offsets []ConsumerProgress
-	Delays  []DelayProgress
-}
-
-// DelayProgress is how far one delay level is delivered.
-type DelayProgress struct {
-	Level  int
-	Offset int64            // queue offset of the first waiting message
-	After  config.Delivered // what was delivered after that
+	Offsets []progress.Offset
+	Delays  []progress.Delay
 }
 
 // State returns the state with which a store founds a group. Nothing may change the store meanwhile.
@@ -40,11 +32,7 @@ func (s *Store) State() State {
 	if s.tx != nil {
 		next[""] = map[int32]int64{0: s.tx.States.Next()}
 	}
-	state := State{Next: next, Offsets: s.ConsumerOffsets()}
-	for _, d := range s.progress.Delays() {
-		state.Delays = append(state.Delays, DelayProgress(d))
-	}
-	return state
+	return State{Next: next, Offsets: s.ConsumerOffsets(), Delays: s.progress.Delays()}
 }
 
 // DelayLevels returns the delays that new messages get, in the form of [Options].DelayLevels.
@@ -60,7 +48,7 @@ func (s *Store) Restore(ctx context.Context, state State) error {
 	}
 	s.SetOffsets(state.Offsets)
 	for _, d := range s.progress.Delays() {
-		s.SetDelay(DelayProgress{Level: d.Level})
+		s.SetDelay(progress.Delay{Level: d.Level})
 	}
 	for _, d := range state.Delays {
 		s.SetDelay(d)
@@ -120,17 +108,11 @@ func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int6
 }
 
 // SetOffsets replaces the offsets of all consumer groups.
-func (s *Store) SetOffsets(all []ConsumerProgress) {
-	offsets := make([]progress.Offset, len(all))
-	for i, o := range all {
-		offsets[i] = progress.Offset(o)
-	}
-	s.progress.Replace(offsets)
-}
+func (s *Store) SetOffsets(all []progress.Offset) { s.progress.Replace(all) }
 
 // SetDelay sets the progress of a delay level.
-func (s *Store) SetDelay(d DelayProgress) {
-	s.progress.SetDelay(progress.Delay(d))
+func (s *Store) SetDelay(d progress.Delay) {
+	s.progress.SetDelay(d)
 	s.progress.MarkUnsaved()
 }
 

@@ -168,9 +168,9 @@ func (c *Offsets) move(ctx context.Context, k pops.Key, targets *backlog.Reset) 
 	return c.secureOffsets()
 }
 
-// onlyOffsetsMove reports and logs that a full disk or an old member has kept the store from writing a change of a group.
+// onlyOffsetsMove reports and logs that a full disk has kept the store from writing a change of a group.
 func (c *state) onlyOffsetsMove(err error) bool {
-	only := errors.Is(err, rocketstore.ErrDiskFull) || errors.Is(err, errors.ErrUnsupported)
+	only := errors.Is(err, rocketstore.ErrDiskFull)
 	if only {
 		c.log.Warn("only the group's offsets change, and its retries stay; repeat the request later", "err", err)
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // Receipt is a consumer's right to settle a popped message.
@@ -134,7 +134,7 @@ func (c *Pops) withQueue(who *Caller, k pop.Key, r Receipt, f func(*pop.Queue) e
 // popRefusal gives an error of a work queue its kind.
 func popRefusal(err error) error {
 	switch {
-	case errors.Is(err, replicated.ErrNotLeader):
+	case errors.Is(err, consensus.ErrNotLeader):
 		return refusal.Deposed.Errorf(deposedRemark)
 	case errors.Is(err, jobs.ErrNoMessage):
 		return refusal.NoMessage.Errorf("%v", err)

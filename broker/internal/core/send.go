@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
@@ -21,7 +22,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // Sends are the operations that store the messages of producers.
@@ -288,7 +288,7 @@ func outcome(err error, lacksSlave bool) (Durability, error) {
 		return AsConfigured, nil
 	case errors.Is(err, rocketstore.ErrSyncTimeout):
 		return NotSynced, nil
-	case errors.Is(err, replicated.ErrUnknownOutcome): // first, because it may wrap any cause
+	case errors.Is(err, consensus.ErrUnknownOutcome): // first, because it may wrap any cause
 		return 0, refusal.Unavailable.Errorf("the broker lost the lead of its group during the send; %s", UnknownOutcome)
 	case errors.Is(err, rocketstore.ErrMessageIllegal):
 		return 0, refusal.IllegalMessage.Errorf("the message is illegal: %v", err)
@@ -296,7 +296,7 @@ func outcome(err error, lacksSlave bool) (Durability, error) {
 		return 0, refusal.Unavailable.Errorf("service not available now: the store has reached the broker's maxDisk")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, rocketstore.ErrDiskFull):
 		return 0, refusal.Unavailable.Errorf("service not available now: the disk is full")
-	case errors.Is(err, replicated.ErrNotLeader):
+	case errors.Is(err, consensus.ErrNotLeader):
 		return 0, refusal.Deposed.Errorf(deposedRemark)
 	case errors.Is(err, rocketstore.ErrClosed):
 		return 0, errStopping

@@ -12,10 +12,10 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/peers"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // Settings are the options of a broker that the core applies. The table of settings in package broker has their names.
@@ -118,13 +118,13 @@ type Storage struct {
 	Tiered map[string]bool // the topics in tiered storage
 }
 
-// Member is a [replicated.Member]. As interfaces, Member and Term spare each importer from compiling raft's generic types again.
+// Member is a [consensus.Member]. As interfaces, Member and Term spare each importer from compiling raft's generic types again.
 type Member interface {
 	Table(file string) []byte
-	Status() replicated.Status
+	Status() consensus.Status
 }
 
-// Term is a [replicated.Term].
+// Term is a [consensus.Term].
 type Term interface {
 	Number() uint64
 	Verify() error

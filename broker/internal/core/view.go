@@ -7,7 +7,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -28,7 +27,7 @@ type storeStatus interface {
 	Bounds() (start, end int64)
 	Backlog() (unsynced, undispatched int64)
 	Retention() *retention.Retainer
-	ConsumerOffsets() []assembly.ConsumerProgress
+	ConsumerOffsets() []progress.Offset
 	DelayOffsets() map[int32]int64
 }
 

@@ -27,7 +27,7 @@ func (l lock) isOf(h Holder) bool {
 	return l.Client == h.Client && ofAccount
 }
 
-// accountSuffix turns the key of a saved lock into that of its account. Older releases skip such a key.
+// accountSuffix turns the key of a saved lock into that of its account.
 const accountSuffix = "@account"
 
 // Table holds the queue locks by group. Locks survive a restart, because a client keeps consuming while the broker is

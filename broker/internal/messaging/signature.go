@@ -89,8 +89,8 @@ func (p *proof) narrowedTo(recall string) string {
 	return fmt.Sprintf("MQv2-HMAC-SHA1 Credential=%s, Signature=%x", p.accessKey, sign(sum, recall))
 }
 
-// isNarrowed reports whether the signature comes from narrowedTo. Older brokers say "true", and pass on the client's own.
-func (p *proof) isNarrowed() bool { return p.passedOn != "" && p.passedOn != "true" }
+// isNarrowed reports whether the signature comes from narrowedTo.
+func (p *proof) isNarrowed() bool { return p.passedOn != "" }
 
 // dateLayout is the form of the date header. Despite the Z, the Java, Go and Python clients write their local time.
 const dateLayout = "20060102T150405Z"

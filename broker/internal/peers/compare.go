@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
-	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 )
 
 // Run exchanges rules with the other members and records the differences, until ctx ends.
@@ -49,7 +49,7 @@ func (l *Link) compare(ctx context.Context) string {
 	settings := l.opts.Settings()
 	for _, r := range replies {
 		if r.err == nil && r.Fingerprint != own.Fingerprint {
-			found = append(found, peerrpc.RulesDiffer+" from those of "+r.Addr)
+			found = append(found, consensus.RulesDiffer+" from those of "+r.Addr)
 		}
 		for name, theirs := range r.Settings {
 			if value, known := settings[name]; known && value != theirs {

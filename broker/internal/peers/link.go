@@ -21,25 +21,22 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
-	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 )
 
 // Options connect a link to its member.
 type Options struct {
 	Dir      string    // of the store
 	Rules    *acl.File // nil without access control
-	Status   func() replicated.Status
-	Settings func() map[string]string      // the live ones, by name
-	Follow   func(properties string) error // applies the leader's change of settings
+	Status   func() consensus.Status
+	Settings func() map[string]string                                                        // the live ones, by name
+	Follow   func(properties string) error                                                   // applies the leader's change of settings
+	Ask      func(ctx context.Context, addr string, request []byte) (answer []byte, _ error) // is called only after Status
 	Logger   *slog.Logger
 }
 
 // Link is one member's side of these exchanges.
 type Link struct {
-	// Desk is for the start of the member.
-	Desk peerrpc.Endpoint
-
 	opts      Options
 	differs   atomic.Pointer[string]
 	confirmed atomic.Pointer[time.Time] // when a majority last had no newer rules
@@ -54,7 +51,6 @@ type Link struct {
 func New(o Options) *Link {
 	l := &Link{opts: o}
 	l.differs.Store(new(string))
-	l.Desk.Answer, l.Desk.Differs = l.answer, func() string { return *l.differs.Load() }
 	return l
 }
 
@@ -71,7 +67,11 @@ type letter struct {
 	Failure     string            `json:"failure,omitempty"` // why the change is not applied, or the rules are not saved
 }
 
-func (l *Link) answer(request []byte, protected bool) []byte {
+// Differs describes how the other members differ from this one.
+func (l *Link) Differs() string { return *l.differs.Load() }
+
+// Answer handles the request of another member.
+func (l *Link) Answer(request []byte, protected bool) []byte {
 	var in, out letter
 	err := json.Unmarshal(request, &in)
 	switch {
@@ -91,7 +91,7 @@ func (l *Link) answer(request []byte, protected bool) []byte {
 
 func (l *Link) ask(ctx context.Context, addr string, request *letter) (answer letter, err error) {
 	text, _ := json.Marshal(request) // plain data cannot fail
-	if text, err = l.Desk.Ask(ctx, addr, text); err == nil {
+	if text, err = l.opts.Ask(ctx, addr, text); err == nil {
 		err = json.Unmarshal(text, &answer)
 	}
 	return answer, err
@@ -99,7 +99,7 @@ func (l *Link) ask(ctx context.Context, addr string, request *letter) (answer le
 
 // reply is what has come of a call to another member.
 type reply struct {
-	replicated.Peer
+	consensus.Peer
 	letter
 	err error
 }
@@ -115,7 +115,7 @@ func (r *reply) failure() error {
 const changeTime, backgroundTime = 2 * time.Second, 10 * time.Second
 
 // callOthers calls all other members at once, and yields their replies as they come.
-func callOthers(ctx context.Context, s *replicated.Status, limit time.Duration, call func(context.Context, string) (letter, error)) iter.Seq[*reply] {
+func callOthers(ctx context.Context, s *consensus.Status, limit time.Duration, call func(context.Context, string) (letter, error)) iter.Seq[*reply] {
 	return func(yield func(*reply) bool) {
 		var calls sync.WaitGroup
 		defer calls.Wait()

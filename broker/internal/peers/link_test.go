@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 const firstRules = "accounts:\n  - {accessKey: first, secretKey: top-secret}\n"
@@ -31,7 +31,7 @@ type trio struct {
 	testing.TB
 	links      [3]*Link
 	down       [3]bool
-	protection replicated.ProtectionState
+	protection consensus.ProtectionState
 	term       uint64
 }
 
@@ -39,7 +39,7 @@ func (g *trio) Number() uint64 { return g.term }
 func (g *trio) Verify() error  { return nil }
 
 func newTrio(t testing.TB) *trio {
-	g := &trio{TB: t, protection: replicated.ProtectionOn, term: 1}
+	g := &trio{TB: t, protection: consensus.ProtectionOn, term: 1}
 	for i := range g.links {
 		dir := t.TempDir()
 		require.NoError(t, os.Mkdir(filepath.Join(dir, layout.Raft), 0o700))
@@ -52,20 +52,20 @@ func newTrio(t testing.TB) *trio {
 func (g *trio) start(i int, dir string) {
 	rules, err := acl.Open(filepath.Join(dir, "acl.yml"))
 	require.NoError(g, err)
-	status := func() replicated.Status {
-		voters := []replicated.Peer{{Addr: "0", Voter: true}, {Addr: "1", Voter: true}, {Addr: "2", Voter: true}}
-		return replicated.Status{Group: "g", Addr: strconv.Itoa(i), Protection: g.protection, Peers: voters}
+	status := func() consensus.Status {
+		voters := []consensus.Peer{{Addr: "0", Voter: true}, {Addr: "1", Voter: true}, {Addr: "2", Voter: true}}
+		return consensus.Status{Group: "g", Addr: strconv.Itoa(i), Protection: g.protection, Peers: voters}
 	}
 	g.links[i] = New(Options{
 		Dir: dir, Rules: rules, Status: status, Logger: slog.New(slog.DiscardHandler),
 		Settings: func() map[string]string { return nil }, Follow: func(string) error { return nil },
 	})
-	g.links[i].Desk.Ask = func(_ context.Context, addr string, request []byte) ([]byte, error) {
+	g.links[i].opts.Ask = func(_ context.Context, addr string, request []byte) ([]byte, error) {
 		if g.down[addr[0]-'0'] {
 			return nil, errors.New("down")
 		}
-		protected := g.protection == replicated.ProtectionOn
-		answer := g.links[addr[0]-'0'].answer(request, protected)
+		protected := g.protection == consensus.ProtectionOn
+		answer := g.links[addr[0]-'0'].Answer(request, protected)
 		if !protected && strings.Contains(string(request)+string(answer), `"rules"`) {
 			g.Error("rules travel without protection")
 		}
@@ -118,7 +118,7 @@ func TestRulesDoNotTravelOnceTheProtectionHasEnded(t *testing.T) {
 	g.down[2] = true
 	_, err := g.add(0, "second")
 	require.NoError(t, err)
-	g.down[2], g.protection = false, replicated.ProtectionOff
+	g.down[2], g.protection = false, consensus.ProtectionOff
 	require.Equal(t, "its access rules differ from those of 2", g.links[0].compare(t.Context()))
 	require.NotEmpty(t, g.links[2].compare(t.Context()))
 	require.Len(t, g.accounts(2), 1)
@@ -126,7 +126,7 @@ func TestRulesDoNotTravelOnceTheProtectionHasEnded(t *testing.T) {
 
 func TestRulesCannotChangeWhileTheProtectionIsSwitchedOn(t *testing.T) {
 	g := newTrio(t)
-	g.protection = replicated.ProtectionSwitching
+	g.protection = consensus.ProtectionSwitching
 	_, err := g.add(0, "second")
 	require.ErrorIs(t, err, errSwitching)
 	require.Len(t, g.accounts(0), 1)
@@ -142,10 +142,10 @@ func TestAFollowerServesOnlyWhileAMajorityConfirmsItsRules(t *testing.T) {
 
 		g.down = [3]bool{true, true, false}
 		require.False(t, current(), "it is alone")
-		g.down[1], g.protection = false, replicated.ProtectionSwitching
+		g.down[1], g.protection = false, consensus.ProtectionSwitching
 		require.False(t, current(), "it cannot fetch the newer rules")
 		require.False(t, g.links[2].meetsMajority(t.Context()))
-		g.protection = replicated.ProtectionOn
+		g.protection = consensus.ProtectionOn
 		require.True(t, current())
 		require.Len(t, g.accounts(2), 2)
 
@@ -185,7 +185,7 @@ func FuzzAStrangerNeitherReadsNorChangesRules(f *testing.F) {
 	f.Add([]byte(`{"version":{"group":"g","term":9},"rules":"YWNjb3VudHM6IFtd"}`))
 	f.Fuzz(func(t *testing.T, request []byte) {
 		var answer letter
-		require.NoError(t, json.Unmarshal(g.links[0].answer(request, false), &answer))
+		require.NoError(t, json.Unmarshal(g.links[0].Answer(request, false), &answer))
 		require.Empty(t, answer.Rules)
 		require.Equal(t, version{"g", 1, 1}, g.links[0].version)
 	})

@@ -10,11 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
-	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // version names a change of the rules. Its JSON is the file layout.RulesVersion.
@@ -85,8 +84,8 @@ func (l *Link) own() (letter, error) { return l.trade(new(letter), false) }
 
 // exchange leaves the newer rules on both sides, and returns the other member's last answer.
 func (l *Link) exchange(ctx context.Context, addr string) (letter, error) {
-	protected := l.opts.Status().Protection == replicated.ProtectionOn // then it opens no other connections
-	own, _ := l.own()                                                  // compare reports the failures of this member
+	protected := l.opts.Status().Protection == consensus.ProtectionOn // then it opens no other connections
+	own, _ := l.own()                                                 // compare reports the failures of this member
 	theirs, err := l.ask(ctx, addr, &letter{Version: own.Version})
 	if err != nil {
 		return theirs, err
@@ -98,7 +97,7 @@ func (l *Link) exchange(ctx context.Context, addr string) (letter, error) {
 }
 
 // othersNeeded returns how many voters form a majority together with the leader.
-func othersNeeded(s *replicated.Status) (n int) {
+func othersNeeded(s *consensus.Status) (n int) {
 	for _, p := range s.Peers {
 		if p.Voter {
 			n++
@@ -138,8 +137,7 @@ func (l *Link) meetsMajority(ctx context.Context) bool {
 func (l *Link) confirms(r *reply) bool {
 	own, _ := l.own() // compare reports the failures of this member
 	newer := r.Version.Group == own.Version.Group && r.Version.after(own.Version)
-	answered := r.err == nil || errors.Is(r.err, peerrpc.ErrUnknown)
-	return r.Voter && answered && !newer
+	return r.Voter && r.err == nil && !newer
 }
 
 // lease is how long a follower trusts its rules after a majority has confirmed them. One comparison may take backgroundTime.
@@ -151,7 +149,7 @@ func (l *Link) Current() bool {
 	return l.opts.Rules == nil || confirmed != nil && time.Since(*confirmed) < lease
 }
 
-// Term is a [replicated.Term].
+// Term is a [consensus.Term].
 type Term interface {
 	Number() uint64
 	Verify() error
@@ -165,7 +163,7 @@ func (l *Link) ChangeRules(ctx context.Context, t Term, e Edit, edit func() erro
 	l.editing.Lock()
 	defer l.editing.Unlock()
 	s := l.opts.Status()
-	if s.Protection != replicated.ProtectionOn {
+	if s.Protection != consensus.ProtectionOn {
 		return "", errSwitching
 	}
 	if err := t.Verify(); err != nil {
@@ -193,7 +191,7 @@ func (l *Link) advance(term uint64, e Edit, edit func() error) (version, error) 
 	defer l.mu.Unlock()
 	l.loadVersion()
 	if l.version.Term > term {
-		return version{}, replicated.ErrNotLeader
+		return version{}, consensus.ErrNotLeader
 	}
 	if err := edit(); err != nil {
 		return version{}, err
@@ -204,7 +202,7 @@ func (l *Link) advance(term uint64, e Edit, edit func() error) (version, error) 
 }
 
 // spread offers a version to the others. It names those that have not saved it, and reports whether a majority has.
-func (l *Link) spread(ctx context.Context, s *replicated.Status, v version) (lacking string, held bool) {
+func (l *Link) spread(ctx context.Context, s *consensus.Status, v version) (lacking string, held bool) {
 	var names []string
 	needed := othersNeeded(s)
 	for r := range callOthers(ctx, s, changeTime, l.exchange) {

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// rocketMQ carries out a request with RocketMQ's own requests. Our earlier releases know only those too.
+// rocketMQ carries out a request with RocketMQ's own requests.
 type rocketMQ struct {
 	client *client.Client
 	addr   string

@@ -31,7 +31,7 @@ func (c *Comparison) trackDamage(at, n int64, lost bool, storeTime int64) {
 // The comparison must cover the whole segment.
 //
 // The last filler is chosen so that the segment has its agreed checksum again. So the group need not agree on anything: each
-// other member finds a sound version that fits the checksum, and takes it. That works without a leader, and with older releases.
+// other member finds a sound version that fits the checksum, and takes it. That works without a leader.
 func (c *Comparison) FillDamage(l Log, seg Segment) (filled []Patch, _ error) {
 	var last Patch
 	for _, h := range c.damaged {

@@ -76,35 +76,3 @@ func Ask(conn io.ReadWriter) Peer {
 		return b, err
 	}
 }
-
-// AskFeed returns the peer that runs replica.Feed at the other end of conn, as older releases do. All bytes travel.
-// Those after the physical offset end, where the peer's log ends, are zeros.
-func AskFeed(conn io.ReadWriter, end int64) Peer {
-	var frame struct { // the unread part
-		Offset int64
-		Size   uint32
-	}
-	return func(offset int64, own []byte) ([]byte, error) {
-		b := make([]byte, len(own))
-		if offset >= end {
-			return b, nil
-		}
-		err := binary.Write(conn, binary.BigEndian, offset) // starts the feed, and later keeps it alive
-		for rest := b[:min(int64(len(b)), end-offset)]; err == nil && len(rest) > 0; {
-			if frame.Size == 0 {
-				if err := binary.Read(conn, binary.BigEndian, &frame); err != nil {
-					return nil, err
-				}
-				if frame.Offset > offset {
-					return nil, fs.ErrNotExist
-				} else if frame.Offset < offset || frame.Size == 0 {
-					return nil, fmt.Errorf("the log ends at offset %d, want %d", frame.Offset, end)
-				}
-			}
-			n := min(uint32(len(rest)), frame.Size)
-			_, err = io.ReadFull(conn, rest[:n])
-			rest, offset, frame.Size = rest[n:], offset+int64(n), frame.Size-n
-		}
-		return b, err
-	}
-}

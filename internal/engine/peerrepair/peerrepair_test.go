@@ -155,7 +155,7 @@ func FuzzPeer(f *testing.F) {
 		require.Error(t, peerrepair.Serve(logOn(t, memfs.New(), b), conn()))
 		own := bytes.Clone(b)
 		copy(own, in)
-		repaired(t, nil, own, peerrepair.Ask(conn()), peerrepair.AskFeed(conn(), int64(len(b))))
+		repaired(t, nil, own, peerrepair.Ask(conn()), peerrepair.Ask(conn()))
 		require.Equal(t, b, repaired(t, b, own, peerWith(b), peerWith(b)))
 	})
 }

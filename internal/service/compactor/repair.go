@@ -163,7 +163,7 @@ func (s *Service) Repair(p Part) *PartRepair {
 // Wants reports whether damaged copies are left.
 func (m *PartRepair) Wants() bool { return len(m.left) > 0 }
 
-// Receive takes the sound records from what [Service.SharePart] has sent. Older releases send all their logs instead.
+// Receive takes the sound records from what [Service.SharePart] has sent.
 func (m *PartRepair) Receive(from io.Reader) error {
 	r, covered, absent := newReceiver(from), int64(0), maps.Clone(m.left)
 	r.onQueue = func() error {

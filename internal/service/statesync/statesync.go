@@ -20,7 +20,7 @@ import (
 // Source is a store that may have the state.
 type Source struct {
 	Addr string
-	// Open requests the state. It returns nil and no error if it has found that nothing needs to be read.
+	// Open requests the state.
 	Open func() (io.ReadCloser, error)
 }
 
@@ -56,7 +56,7 @@ func (f *Fetch) Run(ctx context.Context) error {
 
 func (f *Fetch) ask(s Source) error {
 	from, err := s.Open()
-	if err == nil && from != nil {
+	if err == nil {
 		err = f.Adopt(from)
 		_ = from.Close() // checksums show that nothing is missing
 		if err != nil && !errors.Is(err, compactor.ErrTransfer) {

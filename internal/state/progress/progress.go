@@ -34,7 +34,7 @@ type Offset struct {
 	Offset       int64 // queue offset that the group reads next
 }
 
-// Delay is how far one delay level is delivered.
+// Delay is how far one delay level is delivered. The field names of Offset and Delay are in the entries and snapshots of raft.
 type Delay struct {
 	Level  int
 	Offset int64            // queue offset of the first waiting message

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
@@ -19,7 +20,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/replica"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // patience ends a wait for a peer that will never be ready.
@@ -132,7 +132,7 @@ func (x *trial) stepBack(cut func(h *home, at int64) *home) *home {
 func (x *trial) join() *home {
 	joiner := x.newDir()
 	x.runGroup(x.onDisk(), joiner)
-	must(replicated.Recover(x.ctx, joiner.dir, &replicated.RecoverOptions{Plain: true, Store: *x.held(joiner)}))
+	must(consensus.Recover(x.ctx, joiner.dir, &consensus.RecoverOptions{Plain: true, Store: *x.held(joiner)}))
 	return joiner
 }
 
@@ -141,7 +141,7 @@ func (x *trial) runGroup(founder, joiner *home) {
 	peers := []string{testport.Addr(x.t), testport.Addr(x.t)}
 	ended, end := context.WithCancel(x.ctx)
 	end()
-	var members []*replicated.Member
+	var members []*consensus.Member
 	defer func() {
 		for _, m := range slices.Backward(members) {
 			_ = m.Close(ended) // the leader goes last, so it hands nothing over; opening the directory shows any harm
@@ -149,7 +149,7 @@ func (x *trial) runGroup(founder, joiner *home) {
 		}
 	}()
 	for i, h := range []*home{founder, joiner} {
-		members = append(members, must(replicated.Start(x.ctx, &replicated.Options{
+		members = append(members, must(consensus.Start(x.ctx, &consensus.Options{
 			Dir: h.dir, Name: "agreement", Peers: peers, Self: peers[i], ElectionTimeout: 100 * time.Millisecond, Store: *x.held(h),
 		})))
 	}

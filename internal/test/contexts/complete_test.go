@@ -25,7 +25,7 @@ func TestEachMethodWithAContextHasARow(t *testing.T) {
 	}
 	methods = append(methods, "trace.Dispatcher.Start", "trace.Dispatcher.Shutdown") // of producer.NewDispatcher
 	// Those that replication and the verbs of a backup rely on have rows too.
-	internal := slices.Concat(methodsWithContext(t, "internal/assembly"), methodsWithContext(t, "internal/tool/backups"))
+	internal := slices.Concat(methodsWithContext(t, "internal/assembly"), methodsWithContext(t, "internal/tool/backups"), methodsWithContext(t, "internal/consensus"))
 	var named []string
 	for _, r := range allRows() {
 		name, _, _ := strings.Cut(r.name, " ")

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 )
 
@@ -37,7 +38,7 @@ var replicaRows = []row{
 	{"assembly.Store.Restore", refuses, inShop(func(s *shop) trial {
 		machine, _ := s.becomeMember()
 		state := (*assembly.Store)(s.Store).State()
-		state.Offsets = []assembly.ConsumerProgress{{Topic: "T", Group: "g", Offset: 2}}
+		state.Offsets = []progress.Offset{{Topic: "T", Group: "g", Offset: 2}}
 		return does(func(ctx context.Context) error { return machine.Restore(ctx, state) }, func() bool { return s.Cursor("T", "g", 0).Offset() == 2 })
 	})},
 	{"assembly.Store.ExpireAgreed", refuses, inShop(func(s *shop) trial {

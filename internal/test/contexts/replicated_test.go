@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/replicated"
@@ -23,33 +24,31 @@ var memberRows = []row{
 	{"replicated.Start", waits, inGroup(0, func(g *group) trial {
 		o := g.options(testport.Addr(g.t))
 		return reads(func(ctx context.Context) (bool, error) {
-			m, err := replicated.Start(ctx, o)
+			m, err := replicated.Start(ctx, &replicated.Options{
+				Dir: o.Dir, Name: o.Name, Self: o.Self, Peers: o.Peers, Store: o.Store, ElectionTimeout: o.ElectionTimeout, Logger: o.Logger,
+			})
 			if err != nil {
 				return false, err
 			}
-			g.adopt(m)
-			return g.leader() == m, nil
+			g.adopt((*consensus.Member)(m))
+			return g.leader() == (*consensus.Member)(m), nil
 		})
 	})},
-	{"replicated.StatusOf", refuses, inGroup(1, asksWith(replicated.StatusOf))},
-	{"replicated.Client.StatusOf", refuses, inGroup(1, asksWith(new(replicated.Client).StatusOf))},
-	{"replicated.Add", refuses, inGroup(1, addsWith(replicated.Add))},
-	{"replicated.Client.Add", refuses, inGroup(1, addsWith(new(replicated.Client).Add))},
-	{"replicated.Remove", refuses, inGroup(1, removesWith(replicated.Remove))},
-	{"replicated.Client.Remove", refuses, inGroup(1, removesWith(new(replicated.Client).Remove))},
-	{"replicated.Transfer", refuses, inGroup(3, transfersWith(replicated.Transfer))},
-	{"replicated.Client.Transfer", refuses, inGroup(3, transfersWith(new(replicated.Client).Transfer))},
-	{"replicated.Member.Relay", refuses, inGroup(3, func(g *group) trial {
+	{"consensus.Client.StatusOf", refuses, inGroup(1, asksWith(new(consensus.Client).StatusOf))},
+	{"consensus.Client.Add", refuses, inGroup(1, addsWith(new(consensus.Client).Add))},
+	{"consensus.Client.Remove", refuses, inGroup(1, removesWith(new(consensus.Client).Remove))},
+	{"consensus.Client.Transfer", refuses, inGroup(3, transfersWith(new(consensus.Client).Transfer))},
+	{"consensus.Member.Relay", refuses, inGroup(3, func(g *group) trial {
 		follower := g.follower()
 		client, err := new(net.Dialer).DialContext(g.t.Context(), "tcp", g.listen())
 		require.NoError(g.t, err)
 		g.t.Cleanup(func() { _ = client.Close() }) // Relay may have closed it
 		return does(func(ctx context.Context) error { return follower.Relay(ctx, client) }, g.relayed.Load)
 	})},
-	{"replicated.Recover", refuses, inGroup(1, func(g *group) trial {
+	{"consensus.Recover", refuses, inGroup(1, func(g *group) trial {
 		require.NoError(g.t, g.leader().Close(g.t.Context()))
-		dir, o := g.dirs[0], &replicated.RecoverOptions{Plain: true, Store: smallStore()}
-		return does(func(ctx context.Context) error { return errOf(replicated.Recover(ctx, dir, o)) }, func() bool { return !replicated.IsMember(dir) })
+		dir, o := g.dirs[0], &consensus.RecoverOptions{Plain: true, Store: smallStore()}
+		return does(func(ctx context.Context) error { return errOf(consensus.Recover(ctx, dir, o)) }, func() bool { return !consensus.IsMember(dir) })
 	})},
 	{"replicated.Member.Close", records, inGroup(3, func(g *group) trial {
 		leader := g.leader()
@@ -57,7 +56,7 @@ var memberRows = []row{
 		return does(func(ctx context.Context) error {
 			require.NoError(g.t, job.Ack(ctx))
 			leader.Store().SetConsumerOffset("T", "reader", 0, 1)
-			return leader.Close(ctx)
+			return (*replicated.Member)(leader).Close(ctx)
 		}, func() bool {
 			next := g.leader().Store()
 			return next.Cursor("T", "reader", 0).Offset() == 1 && g.unfinished(next) == 1
@@ -84,14 +83,14 @@ var memberRows = []row{
 }
 
 // slowRows lists the rows that wait for three members, apart from one.
-var slowRows = []string{"replicated.Transfer", "replicated.Client.Transfer", "replicated.Member.Relay"}
+var slowRows = []string{"consensus.Client.Transfer", "consensus.Member.Relay"}
 
 // onSockets reports whether a row needs real sockets, and so real time.
 func onSockets(r row) bool {
 	return slices.ContainsFunc(memberRows, func(other row) bool { return other.name == r.name })
 }
 
-func asksWith(statusOf func(context.Context, string) (replicated.Status, error)) func(*group) trial {
+func asksWith(statusOf func(context.Context, string) (consensus.Status, error)) func(*group) trial {
 	return func(g *group) trial {
 		return reads(func(ctx context.Context) (bool, error) {
 			status, err := statusOf(ctx, g.peers[0])
@@ -113,7 +112,7 @@ func addsWith(add change) func(*group) trial {
 func removesWith(remove change) func(*group) trial {
 	return func(g *group) trial {
 		addr := testport.Addr(g.t)
-		require.NoError(g.t, replicated.Add(g.t.Context(), g.peers, addr))
+		require.NoError(g.t, new(consensus.Client).Add(g.t.Context(), g.peers, addr))
 		return does(func(ctx context.Context) error { return remove(ctx, g.peers, addr) }, func() bool { return !g.lists(addr) })
 	}
 }
@@ -129,7 +128,7 @@ func transfersWith(transfer change) func(*group) trial {
 type group struct {
 	t           *testing.T
 	peers, dirs []string
-	members     []*replicated.Member
+	members     []*consensus.Member
 	relayed     atomic.Bool                   // a leader has received a client's connection
 	lastJob     atomic.Pointer[workqueue.Job] // Lead acknowledges it when its context has ended
 }
@@ -155,16 +154,16 @@ func inGroup(n int, prepare func(*group) trial) subject {
 // loneTimeout is the election timeout of a single member, which cannot lose the lead.
 const loneTimeout = 20 * time.Millisecond
 
-func (g *group) options(self string) *replicated.Options {
-	o := &replicated.Options{Dir: golden.TempDir(g.t), Name: "shop", Self: self, Peers: g.peers, Store: smallStore(), Logger: silent}
+func (g *group) options(self string) *consensus.Options {
+	o := &consensus.Options{Dir: golden.TempDir(g.t), Name: "shop", Self: self, Peers: g.peers, Store: smallStore(), Logger: silent}
 	if len(g.peers) < 2 { // a larger group keeps the default, so that its leader lasts on a busy machine
 		o.Peers, o.ElectionTimeout = []string{self}, loneTimeout
 	}
-	o.Relayed = func(conn net.Conn) {
+	o.Broker = &consensus.Broker{Differs: func() string { return "" }, Relayed: func(conn net.Conn) {
 		g.relayed.Store(true)
 		_ = conn.Close() // it ends the relay
-	}
-	o.Lead = func(ctx context.Context, _ *replicated.Term) error {
+	}}
+	o.Lead = func(ctx context.Context, _ *consensus.Term) error {
 		<-ctx.Done()
 		if job := g.lastJob.Swap(nil); job != nil {
 			return job.Ack(ctx)
@@ -177,12 +176,12 @@ func (g *group) options(self string) *replicated.Options {
 func (g *group) start(self, dir string) {
 	o := g.options(self)
 	o.Dir = dir
-	m, err := replicated.Start(g.t.Context(), o)
+	m, err := consensus.Start(g.t.Context(), o)
 	require.NoError(g.t, err)
 	g.adopt(m)
 }
 
-func (g *group) adopt(m *replicated.Member) {
+func (g *group) adopt(m *consensus.Member) {
 	g.members = append(g.members, m)
 	g.t.Cleanup(func() { require.NoError(g.t, m.Close(context.Background())) })
 }
@@ -192,17 +191,17 @@ func (g *group) await(what string, done func() bool) {
 	require.Eventually(g.t, done, time.Minute, 5*time.Millisecond, "still waiting for %s", what)
 }
 
-func (g *group) leader() *replicated.Member {
+func (g *group) leader() *consensus.Member {
 	at := -1
 	g.await("a leader", func() bool {
-		at = slices.IndexFunc(g.members, func(m *replicated.Member) bool { return m.Status().Serving })
+		at = slices.IndexFunc(g.members, func(m *consensus.Member) bool { return m.Status().Serving })
 		return at >= 0
 	})
 	return g.members[at]
 }
 
 // follower returns a member that knows the leader.
-func (g *group) follower() *replicated.Member {
+func (g *group) follower() *consensus.Member {
 	m := g.members[(slices.Index(g.members, g.leader())+1)%len(g.members)]
 	g.await("the leader's address", func() bool { return m.Status().Leader != "" })
 	return m
@@ -218,7 +217,7 @@ func (g *group) listen() string {
 
 // lists reports whether the group has admitted an address.
 func (g *group) lists(addr string) bool {
-	return slices.ContainsFunc(g.leader().Status().Peers, func(p replicated.Peer) bool { return p.Addr == addr })
+	return slices.ContainsFunc(g.leader().Status().Peers, func(p consensus.Peer) bool { return p.Addr == addr })
 }
 
 // takeJob puts two jobs, and receives the first. The queue stays open.

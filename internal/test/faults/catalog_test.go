@@ -7,14 +7,13 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/test/faults"
-	"github.com/rocketstore/rocketstore/replicated"
+	settings "github.com/rocketstore/rocketstore/network"
 )
 
 // scene is one fault at work. The roles are those at its start.
@@ -75,9 +74,8 @@ func catalog() map[string]fault {
 		"lose:compacted":     {restarts, func(s *scene) { s.loseRunning("compacted") }},
 		"slow":               {byName, (*scene).slowLink},
 		"overtake":           {byName, (*scene).overtake},
-		"upgrade":            {byName, func(s *scene) { s.roll(func(m *member) { m.program = s.current }) }},
-		"downgrade":          {byName, (*scene).downgrade},
-		"intrude":            {byName, (*scene).intrude},
+		"upgrade":            {byName, (*scene).upgrade},
+		"refuse":             {byName, (*scene).refuse},
 	}
 	for _, how := range []string{"flip", "cut"} {
 		for kind := range filePatterns() {
@@ -215,41 +213,16 @@ func (s *scene) roll(change func(*member)) {
 func (s *scene) protect() {
 	if s.keyed.Load() == nil {
 		s.must(os.WriteFile(s.secretFile(), fmt.Appendf(nil, "%016x%016x", rand.Uint64(), rand.Uint64()), 0o600))
-		keyed, err := replicated.NewClient(replicated.Protection{SecretFile: s.secretFile()})
+		keyed, err := consensus.NewClient(settings.Protection{SecretFile: s.secretFile()})
 		s.must(err)
 		s.keyed.Store(keyed)
 	}
 	s.roll(func(m *member) { m.settings = append(s.brokerSettings(), "haSecretFile="+s.secretFile()) })
 	for _, m := range s.members() {
-		s.await(m.name+" is protected", func() bool { return s.status(m).Protection == replicated.ProtectionOn })
-		if _, err := replicated.StatusOf(s.t.Context(), m.addr()); err == nil {
+		s.await(m.name+" is protected", func() bool { return s.status(m).Protection == consensus.ProtectionOn })
+		if _, err := new(consensus.Client).StatusOf(s.t.Context(), m.addr()); err == nil {
 			s.failf("%v answers a caller without the secret", m)
 		}
-	}
-}
-
-// downgrade takes one member back to the old release, lets it lead, and upgrades it again.
-func (s *scene) downgrade() {
-	m := s.anyMember()
-	m.program = s.old
-	s.restart(m)
-	s.await("the old release leads", s.transferTo(m))
-	s.awaitSends()
-	m.program = s.current
-	s.restart(m)
-}
-
-// intrude lets the first release try to write into a stopped member's directory.
-func (s *scene) intrude() {
-	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
-		m := s.anyMember()
-		s.stop(m, signal)
-		out, err := exec.Command(s.intruder, "put", m.dir, "--topic", "Foreign", "--body", "x").CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "not opened for writing") {
-			s.failf("%s did not refuse the directory of %v: %s", firstRelease, m, out)
-		}
-		s.start(m)
-		s.awaitWhole()
 	}
 }
 
@@ -266,7 +239,7 @@ func (s *scene) replace() {
 				return true
 			}
 			view := s.status(s.awaitLeader()) // a command that failed may still have worked
-			return view.Serving && slices.ContainsFunc(view.Peers, func(p replicated.Peer) bool { return p.Addr == m.addr() }) == (verb == "add")
+			return view.Serving && slices.ContainsFunc(view.Peers, func(p consensus.Peer) bool { return p.Addr == m.addr() }) == (verb == "add")
 		})
 	}
 	change("remove", gone)

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 )
 
 const (
@@ -41,8 +41,8 @@ type cluster struct {
 	began   time.Time
 	aborted atomic.Bool
 	listed  atomic.Pointer[[]*member]
-	keyed   atomic.Pointer[replicated.Client] // set once the group has a secret
-	created int                               // members
+	keyed   atomic.Pointer[consensus.Client] // set once the group has a secret
+	created int                              // members
 }
 
 // member is a broker. Everybody calls it at host, where the relay listens. The process itself listens on bind.
@@ -145,7 +145,8 @@ func (c *cluster) form() {
 		return err == nil
 	})
 	c.spawn(exec.Command(c.current, "namesrv", "--bind", c.subnet+"1", "--port", namesPort[1:]), "namesrv", nil)
-	c.listed.Store(&[]*member{c.newMember(c.first), c.newMember(c.first), c.newMember(c.first)})
+	first := cmp.Or(c.old, c.current)
+	c.listed.Store(&[]*member{c.newMember(first), c.newMember(first), c.newMember(first)})
 	if c.retention {
 		c.writeAgedStore(c.members()[0].dir)
 	}
@@ -270,10 +271,10 @@ func (c *cluster) admin(args ...string) (output string, ok bool) {
 }
 
 // status asks a member directly, whatever the network does. The result is zero if the member does not answer.
-func (c *cluster) status(m *member) replicated.Status {
+func (c *cluster) status(m *member) consensus.Status {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 	defer cancel()
-	s, _ := cmp.Or(c.keyed.Load(), &replicated.Client{}).StatusOf(ctx, m.bind+clientPort)
+	s, _ := cmp.Or(c.keyed.Load(), &consensus.Client{}).StatusOf(ctx, m.bind+clientPort)
 	return s
 }
 
@@ -304,7 +305,7 @@ func (c *cluster) whole() func() bool {
 			end = c.status(leader).LogEnd
 		}
 		for _, m := range c.members() {
-			if s := c.status(m); !s.Voter || s.Leader != leader.addr() || s.LogEnd < end || s.Role == replicated.Copying {
+			if s := c.status(m); !s.Voter || s.Leader != leader.addr() || s.LogEnd < end || s.Role == consensus.Copying {
 				return false
 			}
 		}

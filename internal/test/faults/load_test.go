@@ -187,12 +187,12 @@ func (l *load) send(topic string) {
 	l.history.Sends = append(l.history.Sends, s)
 }
 
-// outcomeOf takes the producer at its word. Only the second release may have stored a message that it refused.
+// outcomeOf takes the producer at its word.
 func (l *load) outcomeOf(r producer.Result, err error) faults.Outcome {
 	if err == nil && r.Status == producer.OK {
 		return faults.OK
 	}
-	if e, ok := errors.AsType[*producer.SendError](err); err == nil || ok && e.MayBeStored || l.old != "" && *oldRelease == secondRelease {
+	if e, ok := errors.AsType[*producer.SendError](err); err == nil || ok && e.MayBeStored {
 		return faults.Unknown
 	}
 	return faults.Failed

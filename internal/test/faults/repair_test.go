@@ -22,10 +22,8 @@ const keyedTopic, keyCount = "Keyed", 150
 
 func valueOf(key int) []byte { return fmt.Appendf(nil, "<value of %d>", key) }
 
-func (p *plan) hasKeys() bool { return p.retention && (p.old == "" || *oldRelease != secondRelease) }
-
 func (c *cluster) putKeys(s *rocketstore.Store) {
-	if !c.hasKeys() {
+	if !c.retention {
 		return
 	}
 	c.must(s.SetCompacted(keyedTopic))
@@ -37,7 +35,7 @@ func (c *cluster) putKeys(s *rocketstore.Store) {
 
 // checkKeys reads each key from the files of a stopped member.
 func (c *cluster) checkKeys(m *member) {
-	if !c.hasKeys() {
+	if !c.retention {
 		return
 	}
 	s, err := rocketstore.Open(m.dir, &rocketstore.Options{ReadOnly: true})

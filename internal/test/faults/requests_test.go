@@ -44,7 +44,7 @@ func (l *load) requestLocks(m *member) {
 		Broker string `json:"brokerName"`
 		ID     int32  `json:"queueId"`
 	}
-	if m.process.Load() == nil || m.process.Load().Path == l.old && *oldRelease == secondRelease { // that release is known to grant a lock twice
+	if m.process.Load() == nil {
 		return
 	}
 	call, name := l.now(), "client-of-"+m.name

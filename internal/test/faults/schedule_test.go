@@ -3,6 +3,7 @@
 package faults_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -18,13 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const (
-	lastRelease   = "13f8eb73"
-	fourthRelease = "2b2160f4"
-	thirdRelease  = "c1eb98c2"
-	secondRelease = "43fdf86" // has known faults, which the checks allow for
-	firstRelease  = "83ea7e9" // knows no groups
-)
+// The commits of v0.5.0 and v0.4.0.
+const lastRelease, releaseBefore = "12232001", "2b2160f4"
 
 var (
 	firstSeed  = flag.Uint64("faults.seed", 1, "seed of the first schedule")
@@ -33,17 +29,16 @@ var (
 	retention  = flag.Bool("faults.retention", false, "delete old segments meanwhile (default: in random schedules with a seed divisible by 3)")
 	patience   = flag.Duration("faults.patience", 3*time.Minute, "longest wait for progress")
 	program    = flag.String("faults.storectl", "", "absolute path of the program to test (default: built from this checkout)")
-	oldRelease = flag.String("faults.release", lastRelease, "commit that upgrade starts from and downgrade returns to; also "+fourthRelease+", "+thirdRelease+" or "+secondRelease)
+	oldRelease = flag.String("faults.release", "", "commit that the group starts with (default: "+lastRelease+" for upgrade, "+releaseBefore+" for refuse)")
 	oldProgram = flag.String("faults.old", "", "absolute path of that release's storectl (default: built from git's history)")
 )
 
 // plan is what a run does.
 type plan struct {
-	seed                uint64
-	steps               []string
-	retention           bool
-	current, old, first string // programs; the members start with first
-	intruder            string // the program of firstRelease
+	seed         uint64
+	steps        []string
+	retention    bool
+	current, old string // programs; the members start with old, if there is one
 }
 
 func TestAGroupKeepsItsPromisesUnderFaults(t *testing.T) {
@@ -54,15 +49,10 @@ func TestAGroupKeepsItsPromisesUnderFaults(t *testing.T) {
 	if base.current == "" {
 		base.current = build(t, "../../..")
 	}
-	if base.uses("upgrade") || base.uses("downgrade") {
-		base.old = oldStorectl(t)
-	}
-	if base.uses("intrude") {
-		base.intruder = buildRelease(t, firstRelease)
-	}
-	base.first = base.current
 	if base.uses("upgrade") {
-		base.first = base.old
+		base.old = oldStorectl(t, lastRelease)
+	} else if base.uses("refuse") {
+		base.old = oldStorectl(t, releaseBefore)
 	}
 	for i := range *count {
 		p := base
@@ -143,11 +133,11 @@ func build(t *testing.T, source string, flags ...string) string {
 	return name
 }
 
-func oldStorectl(t *testing.T) string {
+func oldStorectl(t *testing.T, commit string) string {
 	if *oldProgram != "" {
 		return *oldProgram
 	}
-	return buildRelease(t, *oldRelease)
+	return buildRelease(t, cmp.Or(*oldRelease, commit))
 }
 
 func buildRelease(t *testing.T, commit string) string {

@@ -27,3 +27,6 @@ func (SharesOnlyTheLog) LoadTable(config.Table) error { return errors.ErrUnsuppo
 
 // ShareOffsets does nothing.
 func (SharesOnlyTheLog) ShareOffsets() error { return nil }
+
+// CheckUpgraded returns nil, because such a group has one release.
+func (SharesOnlyTheLog) CheckUpgraded() error { return nil }

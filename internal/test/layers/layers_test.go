@@ -25,7 +25,7 @@ var layers = []string{
 	". workqueue",
 	"internal/wire internal/remoting internal/client producer consumer namesrv",
 	"internal/tool internal/forensics inspect report internal/bench bench internal/backup backup",
-	"replica replicated broker rocketstoretest",
+	"replica replicated internal/consensus broker rocketstoretest",
 	"storectl examples",
 	"internal/test",
 }
@@ -39,7 +39,7 @@ var apart = []string{
 // libraries says which folders may import each library. "_test" stands for all test files.
 var libraries = map[string]string{
 	"github.com/edsrzf/mmap-go":           "mappedfile/internal/osfs",
-	"golang.org/x/sys":                    "mappedfile/internal/osfs internal/sys internal/text/shell replicated internal/bench bench internal/test _test",
+	"golang.org/x/sys":                    "mappedfile/internal/osfs internal/sys internal/text/shell internal/consensus internal/bench bench internal/test _test",
 	"github.com/google/btree":             "internal consumequeue txstate",
 	"github.com/cespare/xxhash/v2":        "internal index recovery _test",
 	"github.com/klauspost/compress":       "internal/format internal/tool producer broker _test",
@@ -47,7 +47,7 @@ var libraries = map[string]string{
 	"github.com/ulikunitz/xz":             "internal/tool/tarball _test",
 	"golang.org/x/text":                   "internal/tool",
 	"github.com/expr-lang/expr":           "internal/tool",
-	"github.com/hashicorp":                "replicated",
+	"github.com/hashicorp":                "internal/consensus",
 	"github.com/minio/minio-go/v7":        "backup/s3",
 	"github.com/johannesboyne/gofakes3":   "_test",
 	"google.golang.org/grpc":              "broker/grpcfront broker/internal/messaging",

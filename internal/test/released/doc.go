@@ -7,7 +7,7 @@
 // # A new release
 //
 // First add what the release writes. The comment of internal/test/released/stores says how to add its stores and backups, and
-// replicated/released_test.go how to add a member of a group. Then renew the lists:
+// internal/consensus/released_test.go how to add a member of a group. Then renew the lists:
 //
 //	go test ./storectl -run Released -update
 //

@@ -17,6 +17,7 @@ import (
 	snapshots "github.com/rocketstore/rocketstore/internal/forensics/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -126,7 +127,7 @@ func (w *world) feedReplica() {
 			}
 		}
 		for level, offset := range (*assembly.Store)(w.store).DelayOffsets() {
-			(*assembly.Store)(s).SetDelay(assembly.DelayProgress{Level: int(level), Offset: offset})
+			(*assembly.Store)(s).SetDelay(progress.Delay{Level: int(level), Offset: offset})
 		}
 		if w.oneIn(2) { // a new member of a group also gets the values that the log lacks
 			if shared, err := (*assembly.Store)(w.store).Removals().Share(w.ctx, m.start); w.ok("Share", err) && w.healthy() {

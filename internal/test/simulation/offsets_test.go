@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -317,7 +318,7 @@ func (w *world) setOffset() {
 	at = w.rng.Int64N(at + 1)
 	w.store.SetConsumerOffset(q.topic, consumerGroup, q.id, at)
 	w.model.offsets.set(q, at)
-	listed := slices.Contains((*assembly.Store)(w.store).ConsumerOffsets(), assembly.ConsumerProgress{Topic: q.topic, Group: consumerGroup, QueueID: q.id, Offset: at}) &&
+	listed := slices.Contains((*assembly.Store)(w.store).ConsumerOffsets(), progress.Offset{Topic: q.topic, Group: consumerGroup, QueueID: q.id, Offset: at}) &&
 		slices.Contains(w.store.ConsumerGroups(q.topic), consumerGroup) && slices.Contains((*assembly.Store)(w.store).ConsumedTopics(consumerGroup), q.topic)
 	if !listed || (*assembly.Store)(w.store).GroupOffsets(q.topic, consumerGroup)[q.id] != at {
 		fail("the offset %d in %v is not listed", at, q)

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -153,7 +154,7 @@ func (w *world) optionsPromiseRoom() bool {
 
 // hasGroups reports whether a consumer group has an offset.
 func (w *world) hasGroups() bool {
-	return slices.ContainsFunc((*assembly.Store)(w.store).ConsumerOffsets(), func(o assembly.ConsumerProgress) bool {
+	return slices.ContainsFunc((*assembly.Store)(w.store).ConsumerOffsets(), func(o progress.Offset) bool {
 		return !names.StoreGroup(o.Group) && !strings.HasPrefix(o.Topic, names.RevivePrefix)
 	})
 }

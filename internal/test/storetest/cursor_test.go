@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -48,7 +49,7 @@ func TestCursorResumesAfterTheLastSavedCommit(t *testing.T) {
 					require.NoError(t, save(s, t.Context()))
 					require.NoError(t, s.Abandon())
 					s = open(t, "", o)
-					require.Equal(t, []assembly.ConsumerProgress{{Topic: "T", Group: "G", Offset: 2}}, (*assembly.Store)(s).ConsumerOffsets())
+					require.Equal(t, []progress.Offset{{Topic: "T", Group: "G", Offset: 2}}, (*assembly.Store)(s).ConsumerOffsets())
 					c = s.Cursor("T", "G", 0)
 					require.Equal(t, span(2, 5), follow(c.Messages()).numbers)
 					require.Equal(t, span(2, 5), follow(c.Tail(t.Context())).numbers)
@@ -71,7 +72,7 @@ func TestCursorCommitsOnlyForwardAndInItsOwnQueue(t *testing.T) {
 		require.ErrorContains(t, s.Cursor("T", "a@b", 0).Commit(r), "invalid group")
 		require.ErrorContains(t, s.Cursor("T", "", 0).Commit(r), "invalid group")
 		require.ErrorContains(t, s.Cursor("T", names.TransactionGroup, 0).Commit(r), "reserved")
-		require.Equal(t, []assembly.ConsumerProgress{{Topic: "T", Group: "G", Offset: 5}}, (*assembly.Store)(s).ConsumerOffsets())
+		require.Equal(t, []progress.Offset{{Topic: "T", Group: "G", Offset: 5}}, (*assembly.Store)(s).ConsumerOffsets())
 	})
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
@@ -206,7 +207,7 @@ func TestProgressThatWasSetBackAfterACleanStopCounts(t *testing.T) {
 		w.arrived()
 		w.stop()
 		w.reopen(holding)
-		(*assembly.Store)(w.Store).SetDelay(assembly.DelayProgress{Level: 1, Offset: 0})
+		(*assembly.Store)(w.Store).SetDelay(progress.Delay{Level: 1, Offset: 0})
 		w.stop()
 		w.reopen(running)
 		require.Equal(w, []string{"a", "a"}, w.arrived())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -21,7 +22,7 @@ func TestConsumersProgressIsListedAndForgotten(t *testing.T) {
 	s.SetConsumerOffset("T", "G", 0, 7)
 	s.SetConsumerOffset("U", "G", 0, 9)
 	s.SetConsumerOffset("U", names.TransactionGroup, 0, 3)
-	require.Equal(t, []assembly.ConsumerProgress{
+	require.Equal(t, []progress.Offset{
 		{Topic: "T", Group: "G", QueueID: 1, Offset: 5},
 		{Topic: "T", Group: "G", QueueID: 0, Offset: 7},
 		{Topic: "U", Group: "G", QueueID: 0, Offset: 9},

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -319,7 +320,7 @@ func TestQueuesWithoutMessagesAreRemovedHourly(t *testing.T) {
 			delayed.Properties, _ = delayed.Properties.Set("DELAY", "18")
 			_, err := a.Put(t.Context(), delayed)
 			require.NoError(t, err)
-			(*assembly.Store)(a.Store).SetDelay(assembly.DelayProgress{Level: 18, Offset: 1}) // as if it were delivered
+			(*assembly.Store)(a.Store).SetDelay(progress.Delay{Level: 18, Offset: 1}) // as if it were delivered
 			for range 5 {
 				a.segment(t)
 				time.Sleep(20 * time.Minute)

@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -106,7 +107,7 @@ func (s cuttable) addTail() {
 	s.content()
 	n := int64(len(valuesOf(s.t, s.Messages("T", 0, 0))))
 	s.SetConsumerOffset("T", "G", 0, n)
-	(*assembly.Store)(s.Store).SetDelay(assembly.DelayProgress{Level: 1, Offset: n})
+	(*assembly.Store)(s.Store).SetDelay(progress.Delay{Level: 1, Offset: n})
 	require.NoError(s.t, s.Checkpoint(s.t.Context()))
 }
 

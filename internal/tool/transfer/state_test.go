@@ -24,6 +24,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -192,7 +193,7 @@ func TestTheStateKeepsPoliciesOffsetsIDsAndTheEndsOfQueues(t *testing.T) {
 	using(t, to, func(s *rocketstore.Store) {
 		_, _, err := s.Last(t.Context(), "Prices", 0, "EUR")
 		require.NoError(t, err)
-		require.Subset(t, (*assembly.Store)(s).ConsumerOffsets(), []assembly.ConsumerProgress{
+		require.Subset(t, (*assembly.Store)(s).ConsumerOffsets(), []progress.Offset{
 			{Topic: "Read", Group: "g", Offset: 3}, {Topic: "Live", Group: "batch", Offset: 1},
 		})
 		require.ErrorIs(t, commit(s), rocketstore.ErrDuplicate)

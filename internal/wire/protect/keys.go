@@ -85,3 +85,8 @@ func (k *Keys) CheckMember(host string) error {
 	}
 	return nil
 }
+
+// Trusting returns the configuration of a client that trusts the certificates in a PEM file.
+func Trusting(file string) (*tls.Config, error) {
+	return (&remoting.CertificateFiles{TrustFile: file}).ClientConfig()
+}

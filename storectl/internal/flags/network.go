@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/producer"
-	"github.com/rocketstore/rocketstore/replica"
 )
 
 // Trust is the value of --tls-trust.
@@ -32,7 +32,7 @@ func (f *Trust) Set(file string) (err error) {
 		return errors.New("want a PEM file")
 	}
 	f.File = file
-	f.config, err = (&replica.CertificateFiles{TrustFile: file}).ClientConfig()
+	f.config, err = protect.Trusting(file)
 	return err
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 )
 
 // Peers is the value of --peers.
@@ -46,7 +46,7 @@ func (p *Peers) Set(list string) error {
 
 // CheckMemberAddr returns an error unless addr is a HOST:PORT that leaves room for the group's port.
 func CheckMemberAddr(addr string) error {
-	const maxPort = 65535 - replicated.PortOffset
+	const maxPort = 65535 - consensus.PortOffset
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" {
 		return fmt.Errorf("%q is not an address: want HOST:PORT, such as 10.0.0.1:10911", addr)

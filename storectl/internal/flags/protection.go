@@ -5,11 +5,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // AddProtection adds the flags for the credentials of the HA port and the group's port.
-func AddProtection(cmd *cobra.Command, p *replicated.Protection) {
+func AddProtection(cmd *cobra.Command, p *network.Protection) {
 	cmd.Flags().Var((*pathFlag)(&p.SecretFile), "ha-secret-file", "the file with the shared secret for the HA port and the group's port")
 	cmd.Flags().Var((*pathFlag)(&p.TLSDir), "ha-tls-dir", "instead of a secret: the folder with ca.crt, tls.crt and tls.key for mutual TLS")
 }

@@ -117,7 +117,7 @@ func (c *Broker) Collect(metrics chan<- prometheus.Metric) {
 	if m := c.member.Load(); m != nil {
 		s := m.Status()
 		collectMember(s, metrics)
-		if s.Stuck == "" { // the broker's figures need the disk
+		if !s.Stuck { // the broker's figures need the disk
 			b = m.Broker()
 		}
 	}

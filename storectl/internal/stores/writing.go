@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/replicated"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 )
@@ -44,7 +44,7 @@ func (w *Writing) AddTo(cmd *cobra.Command) {
 
 // CheckUnused returns an error if the store belongs to a replicated broker, or if another process writes to it.
 func CheckUnused(a *cli.App, dir string, o *rocketstore.Options) error {
-	if replicated.IsMember(dir) {
+	if consensus.IsMember(dir) {
 		return fmt.Errorf("%s belongs to a member of a replicated broker, and only \"storectl broker --peers\" may write to it\n"+
 			"to repair a member, start it on an empty directory; if most members are lost, see \"storectl help members recover\"", dir)
 	}

@@ -10,8 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 )
 
 // Answers holds the answers of the members, by address.
@@ -19,12 +18,12 @@ type Answers map[string]Answer
 
 // Answer is a member's status, or the error of asking for it.
 type Answer struct {
-	replicated.Status
+	consensus.Status
 	err error
 }
 
 // Ask asks the given members for their status, and then the members that those name.
-func Ask(ctx context.Context, client *replicated.Client, addrs []string) (Answers, error) {
+func Ask(ctx context.Context, client *consensus.Client, addrs []string) (Answers, error) {
 	s := Answers{}
 	for len(addrs) > 0 {
 		s.query(ctx, client, addrs)
@@ -33,7 +32,7 @@ func Ask(ctx context.Context, client *replicated.Client, addrs []string) (Answer
 			return asked
 		})
 	}
-	errs := []error{fmt.Errorf("no member answers on its port plus %d; do these brokers run with --peers?", replicated.PortOffset)}
+	errs := []error{fmt.Errorf("no member answers on its port plus %d; do these brokers run with --peers?", consensus.PortOffset)}
 	newest := s.Newest()
 	for _, addr := range slices.Sorted(maps.Keys(s)) {
 		if m := s[addr]; m.err != nil {
@@ -43,9 +42,9 @@ func Ask(ctx context.Context, client *replicated.Client, addrs []string) (Answer
 		}
 	}
 	if newest.Addr == "" {
-		if errors.Is(errors.Join(errs...), replicated.ErrNotAllowed) {
+		if errors.Is(errors.Join(errs...), consensus.ErrNotAllowed) {
 			errs[0] = errors.New("the members refuse this command's address: add it to their haAllowedAddresses")
-		} else if errors.Is(errors.Join(errs...), replicated.ErrCredentials) {
+		} else if errors.Is(errors.Join(errs...), consensus.ErrCredentials) {
 			errs[0] = errors.New("the group is protected: give this command the members' credentials with --ha-secret-file or --ha-tls-dir")
 		}
 		return nil, errors.Join(errs...)
@@ -53,7 +52,7 @@ func Ask(ctx context.Context, client *replicated.Client, addrs []string) (Answer
 	return s, nil
 }
 
-func (s Answers) query(ctx context.Context, client *replicated.Client, addrs []string) {
+func (s Answers) query(ctx context.Context, client *consensus.Client, addrs []string) {
 	answers := make([]Answer, len(addrs))
 	var all sync.WaitGroup
 	for i, addr := range addrs {
@@ -66,10 +65,10 @@ func (s Answers) query(ctx context.Context, client *replicated.Client, addrs []s
 }
 
 // Newest returns the most reliable status: a leader's if there is one, and of the highest term.
-func (s Answers) Newest() (best replicated.Status) {
+func (s Answers) Newest() (best consensus.Status) {
 	for _, addr := range slices.Sorted(maps.Keys(s)) {
 		m := s[addr]
-		leads, bestLeads := m.Role == replicated.Leader, best.Role == replicated.Leader
+		leads, bestLeads := m.Role == consensus.Leader, best.Role == consensus.Leader
 		better := leads
 		if leads == bestLeads {
 			better = m.Term > best.Term
@@ -91,21 +90,21 @@ func (s Answers) Addrs() (addrs []string) {
 
 // Row is one line of "members status". LogEnd and Lag are -1 if the member does not answer.
 type Row struct {
-	Addr    string          `json:"addr"`
-	ID      string          `json:"id"`
-	Role    replicated.Role `json:"role"`
-	Voter   bool            `json:"voter"`
-	Term    uint64          `json:"term"`
-	LogEnd  int64           `json:"logEnd"`
-	Lag     int64           `json:"lag"`
-	Problem string          `json:"problem,omitempty"`
+	Addr    string         `json:"addr"`
+	ID      string         `json:"id"`
+	Role    consensus.Role `json:"role"`
+	Voter   bool           `json:"voter"`
+	Term    uint64         `json:"term"`
+	LogEnd  int64          `json:"logEnd"`
+	Lag     int64          `json:"lag"`
+	Problem string         `json:"problem,omitempty"`
 
-	Protection replicated.ProtectionState `json:"protection,omitempty"`
-	Differs    string                     `json:"differs,omitempty"`
+	Protection consensus.ProtectionState `json:"protection,omitempty"`
+	Differs    string                    `json:"differs,omitempty"`
 }
 
 // Unreachable is the role shown for a member that does not answer.
-const Unreachable replicated.Role = "unreachable"
+const Unreachable consensus.Role = "unreachable"
 
 // Rows returns a row for each current member, by address.
 func (s Answers) Rows() (rows []Row) {
@@ -118,7 +117,9 @@ func (s Answers) Rows() (rows []Row) {
 		switch {
 		case m.err != nil:
 			r = Row{Addr: p.Addr, ID: p.ID, Role: Unreachable, Voter: p.Voter, LogEnd: -1, Lag: -1, Problem: m.err.Error()}
-		case m.Protection == replicated.ProtectionOff && newest.Protection == replicated.ProtectionOn:
+		case s.refusalOf(p.Addr) != "":
+			r.Problem = s.refusalOf(p.Addr)
+		case m.Protection == consensus.ProtectionOff && newest.Protection == consensus.ProtectionOn:
 			r.Problem = "runs without the group's credentials"
 		case m.Group != "" && newest.Group != "" && m.Group != newest.Group:
 			r.Problem = "belongs to another raft group than " + newest.Addr
@@ -128,15 +129,27 @@ func (s Answers) Rows() (rows []Row) {
 			r.Problem = m.Problem()
 		case !r.Voter:
 			r.Problem = "does not vote yet"
-		case m.Hidden && slices.ContainsFunc(newest.Peers, func(p replicated.Peer) bool { return s[p.Addr].Findable }):
+		case m.Hidden && slices.ContainsFunc(newest.Peers, func(p consensus.Peer) bool { return s[p.Addr].Findable }):
 			r.Problem = "reaches no name server, although another member does"
-		case strings.Contains(m.Differs, peerrpc.RulesDiffer):
-			r.Problem = peerrpc.RulesDiffer + ": copy the right file to all members"
+		case strings.Contains(m.Differs, consensus.RulesDiffer):
+			r.Problem = consensus.RulesDiffer + ": copy the right file to all members"
 		}
 		rows = append(rows, r)
 	}
 	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.Addr, b.Addr) })
 	return rows
+}
+
+// refusalOf returns why another member refuses the one at an address, or "". The leader may itself be too old to tell.
+func (s Answers) refusalOf(addr string) string {
+	for _, m := range s {
+		for _, p := range m.Peers {
+			if p.Addr == addr && p.Refused != "" {
+				return p.Refused
+			}
+		}
+	}
+	return ""
 }
 
 // Outsiders returns a row for each broker that answered, but that the leader does not list.

@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -19,7 +20,7 @@ type account struct {
 	Keys      map[string][]int64 // physical offsets of the messages of topic Orders with a key, newest first
 	Open      []transaction
 	Delivered map[int32]int64 // by delay level, up to which queue offset messages were delivered
-	Consumers []assembly.ConsumerProgress
+	Consumers []progress.Offset
 }
 
 // stored is one message in its queue.

@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -149,7 +149,7 @@ func requireAccount(t *testing.T, want *account, s *rocketstore.Store) {
 	got, err := describe(t.Context(), s)
 	require.NoError(t, err)
 	for _, a := range []*account{want, got} {
-		a.Consumers = slices.DeleteFunc(a.Consumers, func(p assembly.ConsumerProgress) bool { return p.Group == names.TransactionGroup })
+		a.Consumers = slices.DeleteFunc(a.Consumers, func(p progress.Offset) bool { return p.Group == names.TransactionGroup })
 	}
 	require.Equal(t, want, got)
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/replicated"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -156,7 +156,7 @@ func eraseLocked(ctx context.Context, a *cli.App, dir string, e *erasing, o eras
 
 // checkErasable refuses an archive, a member and a running store.
 func checkErasable(a *cli.App, dir string, logDirs []string) error {
-	if replicated.IsMember(dir) {
+	if consensus.IsMember(dir) {
 		return fmt.Errorf("%s belongs to a member of a group, and the other members would restore the messages\n%s", dir, eraseMember)
 	}
 	return stores.CheckNoWriter(a, dir, &rocketstore.Options{LogDirs: logDirs})

@@ -8,7 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/survey"
@@ -32,7 +33,7 @@ If the brokers run with --ha-secret-file or --ha-tls-dir, these commands need th
 }
 
 func membersAddVerb(a *cli.App) *cobra.Command {
-	return changeMembers(a, (*replicated.Client).Add, &cobra.Command{
+	return changeMembers(a, (*consensus.Client).Add, &cobra.Command{
 		Use:   "add HOST:PORT --peers LIST",
 		Short: "Admit a member at a new address",
 		Long: `Admit a member at a new address. Start its broker on an empty directory, before or after this command.
@@ -44,7 +45,7 @@ An empty broker at the address of a current member needs no command: it joins by
 }
 
 func membersRemoveVerb(a *cli.App) *cobra.Command {
-	return changeMembers(a, (*replicated.Client).Remove, &cobra.Command{
+	return changeMembers(a, (*consensus.Client).Remove, &cobra.Command{
 		Use:   "remove HOST:PORT --peers LIST",
 		Short: "Remove a member",
 		Long: `Remove a member, running or dead. Its directory stays as it is.
@@ -55,7 +56,7 @@ This needs a leader. If most members are lost for good, see "storectl help membe
 }
 
 func membersTransferVerb(a *cli.App) *cobra.Command {
-	return changeMembers(a, (*replicated.Client).Transfer, &cobra.Command{
+	return changeMembers(a, (*consensus.Client).Transfer, &cobra.Command{
 		Use:   "transfer [HOST:PORT] --peers LIST",
 		Short: "Make another member the leader",
 		Long: `Make the member at HOST:PORT the leader. Without an address, the leader chooses its successor.
@@ -65,9 +66,9 @@ Clients pause until they have read the new route from a name server.`,
 }
 
 // changeMembers completes a command that makes one change and then prints the members.
-func changeMembers(a *cli.App, change func(*replicated.Client, context.Context, []string, string) error, cmd *cobra.Command) *cobra.Command {
+func changeMembers(a *cli.App, change func(*consensus.Client, context.Context, []string, string) error, cmd *cobra.Command) *cobra.Command {
 	var peers flags.Peers
-	var protection replicated.Protection
+	var protection network.Protection
 	var timeout time.Duration
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		addr := ""
@@ -77,7 +78,7 @@ func changeMembers(a *cli.App, change func(*replicated.Client, context.Context, 
 				return err
 			}
 		}
-		client, err := replicated.NewClient(protection)
+		client, err := consensus.NewClient(protection)
 		if err != nil {
 			return err
 		}

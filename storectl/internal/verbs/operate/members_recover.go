@@ -6,14 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
 func membersRecoverVerb(a *cli.App) *cobra.Command {
-	var o replicated.RecoverOptions
+	var o consensus.RecoverOptions
 	var newGroup bool
 	cmd := &cobra.Command{
 		Use:   "recover DIR --new-group | --plain",
@@ -38,7 +38,7 @@ the log ends and what may be missing. Of several survivors, choose the one with 
 				return err
 			}
 			bar := cli.WatchRecovery(a, &o.Store)
-			r, err := replicated.Recover(cmd.Context(), args[0], &o)
+			r, err := consensus.Recover(cmd.Context(), args[0], &o)
 			bar.Clear()
 			if err != nil {
 				return err
@@ -55,7 +55,7 @@ the log ends and what may be missing. Of several survivors, choose the one with 
 	return cmd
 }
 
-func printRecovered(a *cli.App, r *replicated.Recovered) error {
+func printRecovered(a *cli.App, r *consensus.Recovered) error {
 	if a.JSON {
 		return a.Line(r)
 	}

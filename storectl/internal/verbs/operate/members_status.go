@@ -8,7 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/consensus"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/survey"
@@ -16,7 +17,7 @@ import (
 
 func membersStatusVerb(a *cli.App) *cobra.Command {
 	var peers flags.Peers
-	var protection replicated.Protection
+	var protection network.Protection
 	cmd := &cobra.Command{
 		Use:   "status --peers LIST",
 		Short: "Show each member's role, vote and lag",
@@ -27,7 +28,7 @@ a working disk with space and the same access rules. The group needs as many vot
 brokers' own --peers list. The status is 2 if no member answers, and 1 otherwise.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := replicated.NewClient(protection)
+			client, err := consensus.NewClient(protection)
 			if err != nil {
 				return err
 			}
@@ -80,15 +81,15 @@ func printMembers(a *cli.App, rows []survey.Row) error {
 }
 
 // remarkOnProtection names the members whose protection is not on, if the command or any member has credentials.
-func remarkOnProtection(a *cli.App, rows []survey.Row, own replicated.Protection) {
+func remarkOnProtection(a *cli.App, rows []survey.Row, own network.Protection) {
 	var open []string
 	for _, r := range rows {
-		if r.Protection == replicated.ProtectionOff || r.Protection == replicated.ProtectionSwitching {
+		if r.Protection == consensus.ProtectionOff || r.Protection == consensus.ProtectionSwitching {
 			open = append(open, fmt.Sprintf("%s is %s", r.Addr, r.Protection))
 		}
 	}
-	switching := slices.ContainsFunc(rows, func(r survey.Row) bool { return r.Protection == replicated.ProtectionSwitching })
-	anyCredentials := switching || own != replicated.Protection{}
+	switching := slices.ContainsFunc(rows, func(r survey.Row) bool { return r.Protection == consensus.ProtectionSwitching })
+	anyCredentials := switching || own != network.Protection{}
 	if len(open) > 0 && anyCredentials {
 		a.Remark("the group is not protected until all members run with the same credentials: the protection of " + strings.Join(open, ", "))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/replica"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -19,7 +20,7 @@ import (
 type followFlags struct {
 	replica.Copy
 	account   flags.Network
-	tls       replica.CertificateFiles
+	trustFile string
 	http      string
 	cutBack   string
 	startOver bool
@@ -63,7 +64,7 @@ func followVerb(a *cli.App) *cobra.Command {
 	set.StringVar(&f.http, "http", "", "serve metrics and health on this HOST:PORT (default host 127.0.0.1)")
 	set.StringVar(&f.account.AccessKey, "access-key", "", "sign requests with this account")
 	set.StringVar(&f.account.SecretKey, "secret-key", "", "the account's secret (default: $ROCKETSTORE_SECRET_KEY)")
-	set.StringVar(&f.tls.TrustFile, "tls-trust", "", "use TLS on the client port and trust this PEM file; the HA port has its own flags")
+	set.StringVar(&f.trustFile, "tls-trust", "", "use TLS on the client port and trust this PEM file; the HA port has its own flags")
 	flags.AddProtection(cmd, &f.Protection)
 	return cmd
 }
@@ -72,8 +73,8 @@ func runFollow(ctx context.Context, a *cli.App, f *followFlags) (err error) {
 	if f.every <= 0 || f.Store.Retention.MaxAge < 0 {
 		return errors.New("--report-every and --max-age must be positive")
 	}
-	if f.tls.TrustFile != "" {
-		if f.TLS, err = f.tls.ClientConfig(); err != nil {
+	if f.trustFile != "" {
+		if f.TLS, err = protect.Trusting(f.trustFile); err != nil {
 			return fmt.Errorf("--tls-trust: %w", err)
 		}
 	}
