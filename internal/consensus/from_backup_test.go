@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -129,7 +130,11 @@ func TestTheLeaderOfAnEmptyGroupDoesNotServeBesideABackup(t *testing.T) {
 	bucket := buckettest.New()
 	g.restoreFrom(bucket, 0, 1, 2)
 	g.start(0, 1, 2)
-	g.awaitVoters(0, 1, 2)
+	for _, m := range g.members { // a member that has not heard of the last vote would need the old leader for an election
+		g.await("all votes", func() bool {
+			return m.raft.Load() != nil && !slices.ContainsFunc(m.Status().Peers, func(p Peer) bool { return !p.Voter })
+		})
+	}
 	leader := g.leader()
 	for _, name := range full.Names("") {
 		require.NoError(t, bucket.Put(t.Context(), name, []byte("only the name counts")))
