@@ -93,7 +93,7 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 	q, err := mappedfile.Open(fsys, opts.Dir, &mappedfile.Options{
 		SegmentSize: opts.SegmentSize, ReadOnly: opts.ReadOnly, Reserve: opts.Reserve,
 		Ahead: !opts.NoAhead, Populate: opts.Populate, ZeroAhead: opts.ZeroAhead,
-		Mode: opts.Write, Committed: l.signalCommit, Budget: opts.Budget, FileMode: opts.FileMode, DirMode: opts.DirMode, Logger: opts.Logger,
+		Mode: opts.Write, Committed: l.signalCommit, Budget: opts.Budget, Logger: opts.Logger,
 		// Write size and magic last, because 3.1.4's recovery would accept a record whose end is missing.
 		HeadLast: BlankSize, Piece: firstPiece,
 	})
@@ -186,13 +186,7 @@ func (l *Log) Truncate(end, lastTime int64) error {
 	return l.moveEnd(end, lastTime, l.queue.TruncateAfter)
 }
 
-// Begin makes an empty log start at offset, as a new replica or an emptied store requires.
-func (l *Log) Begin(offset int64) error {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	return l.startAt(offset)
-}
-
+// startAt makes an empty log start at offset, as a new replica or an emptied store requires.
 func (l *Log) startAt(offset int64) error {
 	if err := l.queue.Begin(offset); err != nil {
 		return err

@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"errors"
-	"io/fs"
 	"log/slog"
 	"math"
 	"time"
@@ -75,8 +74,6 @@ type Options struct {
 	Now func() int64
 	// Budget limits mapped segments; it may be shared with other structures. Default: no limit.
 	Budget *mappedfile.Budget
-	// FileMode and DirMode are the permissions of new files and directories. Default 0640 and 0750.
-	FileMode, DirMode fs.FileMode
 	// Logger receives flush failures, never a line per message. Default: discard.
 	Logger *slog.Logger
 }

@@ -3,7 +3,6 @@ package consumequeue
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -28,8 +27,6 @@ type Options struct {
 	MaxHole int64
 	// Budget limits how many files are mapped at a time. Default: no limit.
 	Budget *mappedfile.Budget
-	// FileMode and DirMode are the modes of new files and folders. Defaults 0640 and 0750.
-	FileMode, DirMode fs.FileMode
 	// Logger receives reports of filled gaps, and failures that cannot be returned to a caller. Default: discard.
 	Logger *slog.Logger
 }
@@ -67,6 +64,6 @@ func (o *Options) withDefaults() (Options, error) {
 func (o *Options) segmentOptions() *mappedfile.Options {
 	return &mappedfile.Options{
 		SegmentSize: o.SegmentSize, ReadOnly: o.ReadOnly, Reserve: mappedfile.ReserveStep, Step: reserveStep,
-		Many: true, Budget: o.Budget, FileMode: o.FileMode, DirMode: o.DirMode, Logger: o.Logger,
+		Many: true, Budget: o.Budget, Logger: o.Logger,
 	}
 }

@@ -264,9 +264,6 @@ func (t *Table) register(q *Queue) {
 // Added returns a number that grows with each new queue. It is cheaper than listing the queues again.
 func (t *Table) Added() int64 { return t.added.Load() }
 
-// Dir returns the directory of the queues, relative to the store directory.
-func (t *Table) Dir() string { return t.dir }
-
 // SegmentSize returns the length of a queue's files in bytes.
 func (t *Table) SegmentSize() int64 { return t.opts.SegmentSize }
 

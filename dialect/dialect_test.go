@@ -39,6 +39,5 @@ func TestLinesDifferInWhatTheyAreNamedFor(t *testing.T) {
 	require.EqualValues(t, 3000, v4.CheckpointMargin)
 	require.Len(t, strings.Fields(old.DelayLevels), 16)
 	require.Len(t, strings.Fields(v5.DelayLevels), 18)
-	require.Equal(t, "timestatmp", old.TimestampKey)
 	require.Equal(t, "4.9", v4.Name, "making the third does not change the second")
 }

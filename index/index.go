@@ -36,7 +36,6 @@ type Index struct {
 	notices []mappedfile.Notice // set by Open
 	failed  error               // guarded by mu: the first failed sync or fault; nothing is written after it
 	closed  bool                // guarded by mu
-	hidden  func(int64) bool    // guarded by mu: see Hide
 	adopted *adopted            // guarded by mu: see Adopt
 	dropped dropped             // guarded by mu
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// NameLength is the number of digits in the name of an index file.
-const NameLength = 17
+// nameLength is the number of digits in the name of an index file.
+const nameLength = 17
 
 const (
 	nameLayout = "20060102150405.000"
@@ -28,7 +28,7 @@ func FileName(t int64) string {
 
 // ParseFileName returns the time in an index file's name, as if it were UTC, and false if the name is not valid.
 func ParseFileName(name string) (int64, bool) {
-	if len(name) != NameLength {
+	if len(name) != nameLength {
 		return 0, false
 	}
 	for i := range len(name) {

@@ -22,10 +22,6 @@ type Options struct {
 	Dialect *dialect.Dialect
 	// ReadOnly opens the files for reading. It maps no files and changes nothing.
 	ReadOnly bool
-	// FileMode is the mode of new files. Default 0640.
-	FileMode fs.FileMode
-	// DirMode is the mode of a new directory. Default 0750.
-	DirMode fs.FileMode
 	// Logger receives new and removed files, never a line per message. Default: discard.
 	Logger *slog.Logger
 }
@@ -46,23 +42,20 @@ func (o *Options) withDefaults() (Options, error) {
 	if err := (Shape{r.Slots, r.Entries}).check(); err != nil {
 		errs = append(errs, err)
 	}
-	if r.FileMode&^fs.ModePerm != 0 || r.DirMode&^fs.ModePerm != 0 {
-		errs = append(errs, fmt.Errorf("modes %v and %v: want permission bits only", r.FileMode, r.DirMode))
-	}
 	if len(errs) > 0 {
 		return r, remedy.WrongOptions(fmt.Errorf("index options: %w", errors.Join(errs...)))
 	}
 	if r.Dialect == nil {
 		r.Dialect = dialect.V49()
 	}
-	if r.FileMode == 0 {
-		r.FileMode = 0o640
-	}
-	if r.DirMode == 0 {
-		r.DirMode = 0o750
-	}
 	if r.Logger == nil {
 		r.Logger = slog.New(slog.DiscardHandler)
 	}
 	return r, nil
 }
+
+// Permissions of new files and directories.
+const (
+	filePerm fs.FileMode = 0o640
+	dirPerm  fs.FileMode = 0o750
+)

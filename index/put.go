@@ -280,7 +280,7 @@ func (x *Index) create(storeTime int64) (*file, error) {
 		}
 	}
 	f := &file{name: name, path: path.Join(x.dir, name), shape: x.shape}
-	if f.h, err = x.fsys.OpenFile(f.path, os.O_RDWR|os.O_CREATE|os.O_EXCL, x.opts.FileMode); err != nil {
+	if f.h, err = x.fsys.OpenFile(f.path, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm); err != nil {
 		return nil, err
 	}
 	if err := x.prepare(f); err != nil {
@@ -291,7 +291,7 @@ func (x *Index) create(storeTime int64) (*file, error) {
 
 // makeDir creates the directory and makes its name durable.
 func (x *Index) makeDir() error {
-	if err := x.fsys.MkdirAll(x.dir, x.opts.DirMode); err != nil {
+	if err := x.fsys.MkdirAll(x.dir, dirPerm); err != nil {
 		return err
 	}
 	for dir := path.Clean(x.dir); dir != "." && dir != "/"; {

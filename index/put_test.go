@@ -402,7 +402,7 @@ func TestFileWithoutEntriesIsCountedByTheLastLineOnly(t *testing.T) {
 
 func TestOptionsAreChecked(t *testing.T) {
 	for _, o := range []index.Options{
-		{Slots: -1}, {Entries: 1}, {Entries: -5}, {Slots: math.MaxInt32}, {Entries: 200_000_000}, {FileMode: 1 << 31},
+		{Slots: -1}, {Entries: 1}, {Entries: -5}, {Slots: math.MaxInt32}, {Entries: 200_000_000},
 	} {
 		_, err := index.Open(memfs.New(), "index", &o)
 		require.ErrorContains(t, err, "index options: ")

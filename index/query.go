@@ -30,13 +30,6 @@ const (
 	trialSteps = 1024
 )
 
-// Hide makes later queries omit the records for which hidden returns true. It changes no file.
-func (x *Index) Hide(hidden func(physicalOffset int64) bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.hidden = hidden
-}
-
 // Query yields the entries of a key, newest first, whose messages may have been stored from begin to end (ms, both
 // included). Entries hold only seconds and a hash, so the caller must compare each hit with its record. Query finds
 // entries of every line of RocketMQ, because it tries the signed and the absolute hash.
@@ -52,7 +45,7 @@ func (x *Index) Hide(hidden func(physicalOffset int64) bool) {
 func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error] {
 	return func(yield func(Hit, error) bool) {
 		x.mu.RLock()
-		files, closed, hidden, adopted := slices.Clone(x.files), x.closed, x.hidden, x.adopted
+		files, closed, adopted := slices.Clone(x.files), x.closed, x.adopted
 		x.mu.RUnlock()
 		if closed {
 			yield(Hit{}, fmt.Errorf("index: %w", mappedfile.ErrClosed))
@@ -75,9 +68,6 @@ func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error]
 				var err error
 				more, err = q.batch()
 				for _, h := range q.hits {
-					if hidden != nil && hidden(h.PhysicalOffset) {
-						continue
-					}
 					if !yield(h, nil) {
 						return
 					}

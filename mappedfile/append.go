@@ -242,7 +242,7 @@ func (q *Queue) createSegment(start int64, durable bool) (*segment, error) {
 	s.length.Store(q.opts.SegmentSize)
 	newDir := !q.dirExists
 	if newDir {
-		if err := q.withFiles(func() error { return q.fsys.MkdirAll(q.dir, q.opts.DirMode) }); err != nil {
+		if err := q.withFiles(func() error { return q.fsys.MkdirAll(q.dir, dirPerm) }); err != nil {
 			return nil, err
 		}
 	}

@@ -100,7 +100,7 @@ func (q *Queue) renameOpen(f File, from, to string) (File, error) {
 
 // openSized creates an all-zero file of the segment size.
 func (q *Queue) openSized(name string) (File, error) {
-	f, err := q.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, q.opts.FileMode)
+	f, err := q.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
 	if err != nil {
 		return nil, err
 	}

@@ -49,10 +49,6 @@ type Options struct {
 	// Many tunes the queue to be one of thousands. Nearly empty segments are mapped without read-ahead, and a rare write
 	// or Peek does not map its segment while the Budget is used up.
 	Many bool
-	// FileMode is the mode of new files. Default 0640.
-	FileMode fs.FileMode
-	// DirMode is the mode of new directories. Default 0750.
-	DirMode fs.FileMode
 	// Logger receives failures that cannot be returned to a caller. Default: discard.
 	Logger *slog.Logger
 }
@@ -129,14 +125,14 @@ func (o *Options) withDefaults() (Options, error) {
 		r.StageSize = defaultStageSize
 	}
 	r.StageSize = int(min(int64(r.StageSize), r.SegmentSize))
-	if r.FileMode == 0 {
-		r.FileMode = 0o640
-	}
-	if r.DirMode == 0 {
-		r.DirMode = 0o750
-	}
 	if r.Logger == nil {
 		r.Logger = slog.New(slog.DiscardHandler)
 	}
 	return r, nil
 }
+
+// Permissions of new files and directories.
+const (
+	filePerm fs.FileMode = 0o640
+	dirPerm  fs.FileMode = 0o750
+)

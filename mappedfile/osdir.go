@@ -1,7 +1,6 @@
 package mappedfile
 
 import (
-	"cmp"
 	"io/fs"
 
 	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
@@ -11,8 +10,6 @@ import (
 type DirOptions struct {
 	// ReadOnly makes every write return [ErrReadOnly]. A missing directory is not created.
 	ReadOnly bool
-	// DirMode is the mode of a newly created directory. Default 0750.
-	DirMode fs.FileMode
 	// Elsewhere optionally places one folder in other directories, for example on separate disks.
 	Elsewhere *Folder
 }
@@ -41,7 +38,7 @@ func OpenDir(dir string, o *DirOptions) (FS, error) {
 	}
 	d, err := osfs.Open(dir, osfs.Options{
 		ReadOnly:     opts.ReadOnly,
-		DirMode:      cmp.Or(opts.DirMode, 0o750),
+		DirMode:      dirPerm,
 		Elsewhere:    (*osfs.Folder)(opts.Elsewhere),
 		Corrupt:      func(name string, reason error) error { return &CorruptError{File: name, Err: reason} },
 		SegmentStart: ParseSegmentName,

@@ -80,9 +80,6 @@ type Stats struct {
 // Notices returns the warnings from Open.
 func (q *Queue) Notices() []Notice { return slices.Clone(q.notices) }
 
-// Dir returns the queue's directory, relative to the store.
-func (q *Queue) Dir() string { return q.dir }
-
 // SegmentSize returns the length of each file in bytes.
 func (q *Queue) SegmentSize() int64 { return q.opts.SegmentSize }
 

@@ -343,7 +343,6 @@ func TestStatsCountWhatIsMapped(t *testing.T) {
 	require.NoError(t, q.Close())
 	require.Zero(t, q.Stats().Mapped)
 	require.Zero(t, fsys.Mappings())
-	require.Equal(t, "log", q.Dir())
 	require.Equal(t, int64(page), q.SegmentSize())
 }
 

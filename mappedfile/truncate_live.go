@@ -41,7 +41,7 @@ func (q *Queue) copyPrefix(s *segment, n int64, fsys FS, name string) (err error
 		return err
 	}
 	defer h.release()
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, q.opts.FileMode)
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm)
 	if err != nil {
 		return err
 	}

@@ -29,14 +29,6 @@ func ParseHost(s string) (Host, error) {
 // IsZero reports whether h is the zero value.
 func (h Host) IsZero() bool { return !h.Addr.IsValid() && h.Port == 0 }
 
-// Or returns h, or other if h is the zero value.
-func (h Host) Or(other Host) Host {
-	if h.IsZero() {
-		return other
-	}
-	return h
-}
-
 // Is6 reports whether the stored form has an IPv6 address.
 func (h Host) Is6() bool { return h.Addr.Is6() }
 

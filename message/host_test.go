@@ -52,9 +52,6 @@ func TestZeroHostIsReplacedAndStoredAsZeros(t *testing.T) {
 	require.True(t, zero.IsZero())
 	require.Equal(t, "invalid host", zero.String())
 	require.Equal(t, make([]byte, 8), zero.AppendTo(nil))
-	other := host(t, "10.0.0.1:10911")
-	require.Equal(t, other, zero.Or(other))
-	require.Equal(t, other, other.Or(host(t, "10.0.0.2:1")))
 }
 
 func TestHostFromDropsTheZone(t *testing.T) {

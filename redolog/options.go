@@ -2,7 +2,6 @@ package redolog
 
 import (
 	"fmt"
-	"io/fs"
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -25,8 +24,6 @@ type Options struct {
 	ReadOnly bool
 	// Budget limits the mapped files of a whole store. Default: no limit.
 	Budget *mappedfile.Budget
-	// FileMode and DirMode are the modes of new files and folders. Default 0640 and 0750.
-	FileMode, DirMode fs.FileMode
 	// Logger receives the messages of the file layer. Default: discard.
 	Logger *slog.Logger
 }
@@ -53,6 +50,6 @@ func (o *Options) withDefaults() (Options, error) {
 func (o *Options) queue() *mappedfile.Options {
 	return &mappedfile.Options{
 		SegmentSize: o.SegmentSize, ReadOnly: o.ReadOnly, Budget: o.Budget,
-		FileMode: o.FileMode, DirMode: o.DirMode, Logger: o.Logger,
+		Logger: o.Logger,
 	}
 }

@@ -56,7 +56,7 @@ func (b *builder) build(s State) (next int64, err error) {
 	if err := b.finishFile(); err != nil {
 		return 0, err
 	}
-	if err := b.createFile(temporaryWheel, WheelSize); err != nil {
+	if err := b.createFile(temporaryWheel, wheelSize); err != nil {
 		return 0, err
 	}
 	for i, page := range b.pages {

@@ -26,8 +26,8 @@ const (
 
 // RocketMQ's defaults for the settings in [Shape].
 const (
-	DefaultFileSize  = 100 << 20
-	DefaultPrecision = 1000
+	defaultFileSize  = 100 << 20
+	defaultPrecision = 1000
 )
 
 func corrupt(file string, offset int64, format string, args ...any) error {

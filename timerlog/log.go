@@ -99,7 +99,7 @@ type Shape struct {
 }
 
 // precisions returns the values that RocketMQ supports.
-func precisions() []int64 { return []int64{DefaultPrecision, 500, 200, 100} }
+func precisions() []int64 { return []int64{defaultPrecision, 500, 200, 100} }
 
 func validFileSize(n int64) bool { return n >= UnitSize+BlankSize && n <= math.MaxInt32 }
 
@@ -125,7 +125,7 @@ func ReadShape(fsys mappedfile.FS) (Shape, error) {
 // fileSizeOf returns the greatest length that fits the names of all files and has room for the log's end.
 func fileSizeOf(files []File, logEnd int64) int64 {
 	if len(files) == 1 && files[0].Start+files[0].Size < logEnd+BlankSize {
-		return DefaultFileSize // the only file was cut
+		return defaultFileSize // the only file was cut
 	}
 	var size int64
 	for _, f := range files {
@@ -134,14 +134,14 @@ func fileSizeOf(files []File, logEnd int64) int64 {
 		}
 	}
 	if size == 0 {
-		return DefaultFileSize
+		return defaultFileSize
 	}
 	return size
 }
 
 // readPrecision looks for a unit's slot at each precision. Old slots may be reused, so it tries ever later units.
 func readPrecision(fsys mappedfile.FS) (int64, error) {
-	precision, n := int64(DefaultPrecision), 0
+	precision, n := int64(defaultPrecision), 0
 	_, err := ScanLog(fsys, func(_ int64, u Unit) error {
 		n++
 		if n&(n-1) != 0 && n%4096 != 0 {

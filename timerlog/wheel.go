@@ -12,7 +12,7 @@ import (
 const (
 	SlotSize   = 32
 	WheelSlots = 14 * daySlots
-	WheelSize  = WheelSlots * SlotSize
+	wheelSize  = WheelSlots * SlotSize
 
 	daySlots = 86400 // at the default precision
 )
@@ -95,8 +95,8 @@ func ScanWheel(fsys mappedfile.FS, visit func(number int64, s Slot) error) error
 	if err != nil {
 		return err
 	}
-	if size != WheelSize {
-		return corrupt(name, min(size, WheelSize), "the file has %d bytes, expected %d", size, WheelSize)
+	if size != wheelSize {
+		return corrupt(name, min(size, wheelSize), "the file has %d bytes, expected %d", size, wheelSize)
 	}
 	buffer := make([]byte, 2048*SlotSize)
 	for at := int64(0); at < size; at += int64(len(buffer)) {

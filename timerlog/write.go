@@ -126,9 +126,9 @@ const temporaryWheel = WheelFile + layout.Partial
 // temporaryLog returns a name outside [Dir], because RocketMQ loads every file in there.
 func temporaryLog(start int64) string { return Dir + "." + mappedfile.SegmentName(start) + ".tmp" }
 
-// IsTemporary reports whether an entry of the store directory is a temporary file of [Write]. A crash can leave such
+// isTemporary reports whether an entry of the store directory is a temporary file of [Write]. A crash can leave such
 // files. The next call removes them.
-func IsTemporary(name string) bool {
+func isTemporary(name string) bool {
 	start, ok := mappedfile.ParseSegmentName(strings.TrimSuffix(strings.TrimPrefix(name, Dir+"."), ".tmp"))
 	isLog := ok && name == temporaryLog(start)
 	return isLog || name == temporaryWheel
@@ -137,7 +137,7 @@ func IsTemporary(name string) bool {
 func removeTemporary(fsys mappedfile.FS) error {
 	entries, err := fsys.ReadDir(".")
 	for _, e := range entries {
-		if IsTemporary(e.Name()) {
+		if isTemporary(e.Name()) {
 			err = errors.Join(err, fsys.Remove(e.Name()))
 		}
 	}

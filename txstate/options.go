@@ -3,7 +3,6 @@ package txstate
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -29,8 +28,6 @@ type Options struct {
 	MaxFill int64
 	// Budget limits the mapped files of a whole store. Default: no limit.
 	Budget *mappedfile.Budget
-	// FileMode and DirMode are the modes of new files and folders. Default 0640 and 0750.
-	FileMode, DirMode fs.FileMode
 	// Logger receives reports of damage and removals, never a line per record. Default: discard.
 	Logger *slog.Logger
 }
@@ -67,6 +64,6 @@ func (o *Options) withDefaults() (Options, error) {
 func (o *Options) queue() *mappedfile.Options {
 	return &mappedfile.Options{
 		SegmentSize: o.SegmentSize, ReadOnly: o.ReadOnly, Budget: o.Budget,
-		FileMode: o.FileMode, DirMode: o.DirMode, Logger: o.Logger,
+		Logger: o.Logger,
 	}
 }
