@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
 )
 
@@ -106,11 +107,11 @@ func (h host) saveConfig(live []properties.Pair) error {
 	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() && !info.IsDir() { // reading a pipe again would block
 		return fmt.Errorf("not a regular file: %w", fs.ErrPermission)
 	}
-	text, err := properties.ReadFile(file)
+	text, err := textfile.Read(file, properties.MaxSize)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	edited, err := properties.Edit(text, live)
+	edited, err := properties.Edit(string(text), live)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}

@@ -17,7 +17,6 @@ import (
 	paths "github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -203,7 +202,6 @@ func (d *Dir) loadPositions() (notices []Notice, _ error) {
 			return nil, err
 		}
 		var table positionTable
-		b, _ = fastjson.ToUTF8(b)
 		if err = json.Unmarshal(b, &table); err == nil {
 			maps.Copy(d.positions, table.Offsets)
 			break

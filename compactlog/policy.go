@@ -42,6 +42,9 @@ func Topics(fsys mappedfile.FS) (names []string, _ error) {
 	if _, damaged := errors.AsType[*config.DamageError](err); err != nil && !damaged && !errors.Is(err, fs.ErrPermission) {
 		return nil, err // only a broker needs a sound table, and it reports the others
 	}
+	if errors.Is(err, fastjson.ErrWide) {
+		return nil, err // the table is sound, and may name a topic that has no compaction log yet
+	}
 	for name, t := range table.Table.All() {
 		if IsCompacted(t) {
 			names = append(names, name)
@@ -62,6 +65,5 @@ func mayNamePolicy(fsys mappedfile.FS, name string) bool {
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
-	b, _ = fastjson.ToUTF8(b)
-	return bytes.Contains(b, []byte(PolicyCompaction)) || bytes.Contains(b, []byte(`\u00`))
+	return fastjson.IsWide(b) || bytes.Contains(b, []byte(PolicyCompaction)) || bytes.Contains(b, []byte(`\u00`))
 }

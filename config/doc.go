@@ -34,7 +34,7 @@
 //
 // A broker's file is written back byte for byte, including unknown members. New entries go to the end of their table.
 //
-// [Load] also accepts edited files: UTF-16, a byte-order mark, comments, extra commas, single quotes, names without
+// [Load] also accepts edited files in UTF-8: a byte-order mark, comments, extra commas, single quotes, names without
 // quotes, and numbers such as "2" or 2.0. It never treats a damaged file as empty, because groups would then consume
 // everything again.
 //

@@ -28,22 +28,19 @@ func TestEditedFilesReadLikeCleanOnes(t *testing.T) {
 	}
 	store := open(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
 	for name, edit := range map[string]func(string) string{
-		"byte-order mark":       replace(`^`, "\uFEFF"),
-		"DOS end of file":       replace(`$`, "\r\n\x1a"),
-		"CRLF":                  replace(`\n`, "\r\n"),
-		"one line":              replace(`\s`, ""),
-		"trailing commas":       replace(`\}`, ",}"),
-		"line comments":         replace(`\n|$`, " // don't \"touch\" }\n"),
-		"block comments":        replace(`^|,`, "$0/* 注释,\n */"),
-		"single quotes":         replace(`"`, "'"),
-		"bare names":            replace(`"(\w+)":`, "$1 : "),
-		"quoted queue ids":      replace(`(\d+):`, `"$1":`),
-		"values in quotes":      replace(`:(\d+|true|false)`, `:"$1"`),
-		"decimal points":        replace(`:\d+`, "$0.0"),
-		"other case":            replace(`Table"`, `_table"`),
-		"UTF-16LE":              func(s string) string { return toUTF16(binary.LittleEndian, "\uFEFF"+s+"\r\n") },
-		"UTF-16BE":              func(s string) string { return toUTF16(binary.BigEndian, "\uFEFF"+s) },
-		"UTF-16 without a mark": func(s string) string { return toUTF16(binary.LittleEndian, s) },
+		"byte-order mark":  replace(`^`, "\uFEFF"),
+		"DOS end of file":  replace(`$`, "\r\n\x1a"),
+		"CRLF":             replace(`\n`, "\r\n"),
+		"one line":         replace(`\s`, ""),
+		"trailing commas":  replace(`\}`, ",}"),
+		"line comments":    replace(`\n|$`, " // don't \"touch\" }\n"),
+		"block comments":   replace(`^|,`, "$0/* 注释,\n */"),
+		"single quotes":    replace(`"`, "'"),
+		"bare names":       replace(`"(\w+)":`, "$1 : "),
+		"quoted queue ids": replace(`(\d+):`, `"$1":`),
+		"values in quotes": replace(`:(\d+|true|false)`, `:"$1"`),
+		"decimal points":   replace(`:\d+`, "$0.0"),
+		"other case":       replace(`Table"`, `_table"`),
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, file := range []string{"topics.json", "subscriptionGroup.json", "consumerOffset.json", "delayOffset.json"} {
@@ -105,7 +102,10 @@ func TestAMistakeInAnEditIsAnErrorDespiteTheBackup(t *testing.T) {
 		mistake("1:{2:4"):        `line 4, column 2`,
 		`{"offsetTable":{1:4}`:   `line 1, column 21`,
 		"# note\n" + goodOffsets: `found '#' .line 1, column 1`,
-		toUTF16(binary.LittleEndian, "\uFEFF"+mistake("1=4")): `offset 40: .*line 2, column 18`,
+		toUTF16(binary.LittleEndian, "\uFEFF"+mistake("1=4")): `UTF-16 or UTF-32: save it as UTF-8`,
+		toUTF16(binary.BigEndian, "\uFEFF"+goodOffsets):       `save it as UTF-8`,
+		toUTF16(binary.LittleEndian, goodOffsets):             `save it as UTF-8`,
+		toUTF16(binary.BigEndian, goodOffsets):                `save it as UTF-8`,
 	} {
 		fsys, table := memfs.New(), new(config.DelayOffsets)
 		write(t, fsys, table.File(), content)

@@ -108,7 +108,9 @@ func loadFile[F mappedfile.File](fsys FS[F], name string, t Table) (content []by
 // looksTorn reports whether a crash or a disk fault explains why content was refused with err. It relies on the layout
 // of a broker's file, in which every line except the first and the last begins with a tab.
 func looksTorn(content []byte, err error) bool {
-	content, _ = fastjson.ToUTF8(content)
+	if errors.Is(err, fastjson.ErrWide) {
+		return false
+	}
 	if !bytes.Contains(content, []byte("{")) || bytes.ContainsFunc(content, func(r rune) bool { return r < '\b' }) {
 		return true
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 )
 
 // A broadcast consumer keeps these files in <directory>/<client id>/<group>, as Java does. The backup is the previous
@@ -65,7 +66,7 @@ func (l *localOffsets) loadOr(other string) (map[Queue]int64, error) {
 }
 
 func (l *localOffsets) read(name string) (map[Queue]int64, error) {
-	b, err := safefile.ReadFile(name, maxLocalOffsets)
+	b, err := textfile.Read(name, maxLocalOffsets)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 )
 
 // loadFile reads a file with parse. If the file is missing or a crash damaged it, the .bak file is used, and damage says why.
@@ -41,8 +41,9 @@ func readInto(path string, parse func(content []byte) error) error {
 		return err
 	}
 	if err := parse(b); err != nil {
-		if text := properties.ToUTF8(string(b)); strings.HasSuffix(strings.TrimSpace(text), "}") && !strings.Contains(text, "\x00") &&
-			strings.Count(text, "}") >= strings.Count(text, "{") {
+		text := strings.TrimSpace(string(b))
+		complete := strings.HasSuffix(text, "}") && !strings.Contains(text, "\x00") && strings.Count(text, "}") >= strings.Count(text, "{")
+		if complete || errors.Is(err, fastjson.ErrWide) {
 			err = fmt.Errorf("%w: %w", err, errMistyped)
 		}
 		return &fs.PathError{Op: "parse", Path: path, Err: err}

@@ -1,6 +1,10 @@
 package main
 
 import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,5 +47,23 @@ func TestWritingVerbsRefuseAnArchiveByName(t *testing.T) {
 		status, _, errOut := call(t, append(words, archive)...)
 		require.Equal(t, cli.StatusTrouble, status, command)
 		require.Contains(t, errOut, "is an archive, and "+words[0])
+	}
+}
+
+func TestImportDecompressesAFileByItsName(t *testing.T) {
+	t.Parallel()
+	var packed bytes.Buffer
+	z := gzip.NewWriter(&packed)
+	_, err := io.WriteString(z, succeed(t, "export", storeWithText(t, "k")))
+	require.NoError(t, errors.Join(err, z.Close()))
+	importAs := func(status int, name string, content []byte) string {
+		work := golden.TempDir(t)
+		require.NoError(t, os.WriteFile(filepath.Join(work, name), content, 0o600))
+		return printed(t, status, "import", filepath.Join(work, "new"), filepath.Join(work, name), "--segment-size=1048576", "--index-slots=10", "--index-entries=40")
+	}
+	require.Regexp(t, `END\n +1 `, importAs(cli.StatusFine, "a.jsonl.gz", packed.Bytes()))
+	require.Contains(t, importAs(cli.StatusTrouble, "a.jsonl.gz", packed.Bytes()[:packed.Len()-3]), "ends in the middle")
+	for _, name := range []string{"a.jsonl", "a.xz", "a.zip", "a.zst"} {
+		require.Contains(t, importAs(cli.StatusTrouble, name, packed.Bytes()), "unpack", name)
 	}
 }

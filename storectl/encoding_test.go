@@ -96,3 +96,46 @@ func TestConsumeKeepsTheBytesOfAMessage(t *testing.T) {
 	require.Contains(t, out, `"bytes":"tqm1pQ==","propertiesBase64":"S0VZUwG2qbWl`)
 	require.Contains(t, out, "not UTF-8")
 }
+
+// korean is 한글 in EUC-KR. It is also valid GBK.
+const korean = "\xc7\xd1\xb1\xdb"
+
+func TestABodyThatIsNotUTF8IsShownAsBytesWithAHint(t *testing.T) {
+	t.Parallel()
+	dir := storeWithText(t, "k")
+	printed(t, cli.StatusFine, "put", dir, "-t", "Text", "--key", "id-7", "--body", "id-7 "+korean)
+	for _, args := range [][]string{{"cat", dir}, {"tail", dir}, {"get", dir, "--topic", "Text", "--key", "id-7"}} {
+		require.Regexp(t, `(?s)\\xc7\\xd1\\xb1\\xdb.*--charset|--charset.*\\xc7`, printed(t, cli.StatusFindings, append(args, "--body=decoded")...))
+		require.Contains(t, printed(t, cli.StatusFine, append(args, "--body=text")...), "--charset")
+		require.Contains(t, printed(t, cli.StatusFine, append(args, "--charset=euc-kr")...), "id-7 한글")
+	}
+	for _, filter := range []string{"--text=7 ", `--where=text contains "id-7"`} {
+		require.Equal(t, "1\n", printed(t, cli.StatusFine, "cat", dir, "--count", filter), "all those sets have ASCII")
+	}
+}
+
+func TestEraseNamesTheBodiesThatItCannotSearch(t *testing.T) {
+	t.Parallel()
+	for _, filter := range []string{"--text=한글", `--where=text contains "한글"`, `--where=text contains "\ud55c"`, `--where=body.name == "한글"`} {
+		dir := storeWithText(t, "{}")
+		printed(t, cli.StatusFine, "put", dir, "-t", "Text", "--body", `{"name":"`+korean+`"}`)
+		require.Contains(t, printed(t, cli.StatusFine, "cat", dir, filter), "--charset")
+		require.Regexp(t, "could not judge, and that stay: 1; .*--charset", printed(t, cli.StatusFindings, "erase", dir, filter, "--yes"))
+		require.Contains(t, printed(t, cli.StatusFine, "erase", dir, filter, "--yes", "--charset=euc-kr"), "messages: 1,")
+	}
+}
+
+func TestAllVerbsAgreeOnUTF16(t *testing.T) {
+	t.Parallel()
+	dir, names := storeWithText(t, "k"), startBroker(t)
+	for text, verb := range map[string]func(file string) []string{
+		succeed(t, "export", dir): func(file string) []string { return []string{"import", "-n", names, file} },
+		"k\n":                     func(file string) []string { return []string{"erase", dir, "--keys-from", file} },
+		"a line\n":                func(file string) []string { return []string{"send", "-n", names, "-t", "Text", "--file", file} },
+		"brokerName=b\n":          func(file string) []string { return []string{"broker", "-c", file, "--print"} },
+	} {
+		wide := strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+		printed(t, cli.StatusFine, verb(listFile(t, "\xff\xfe"+wide))...)
+		require.Contains(t, printed(t, cli.StatusTrouble, verb(listFile(t, wide))...), "UTF-16 without a byte order mark")
+	}
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"compress/gzip"
 	"io"
 	"maps"
 	"net"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
-	"github.com/ulikunitz/xz"
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -215,7 +215,8 @@ func TestEachVerbRecognisesEachKindOfInput(t *testing.T) {
 		"a segment in a store":  {inStore("commitlog/00000000000000262144"), toStore},
 		"a loose segment":       {movedOut("commitlog/00000000000000262144"), "one file of a commit log.*storectl carve .*loose"},
 		"loose segments":        {movedOut("commitlog"), "storectl cat .*loose.? --commitlog .*loose"},
-		"a 7z archive":          {fileWith("s.7z", "7z\xbc\xaf\x27\x1c", "s.7z"), "7z x .*s.7z"},
+		"a 7z archive":          {fileWith("s.7z", "7z\xbc\xaf\x27\x1c", "s.7z"), "s.7z: .*unpack it"},
+		"a tar.xz":              {fileWith("s.tar.xz", "\xfd7zXZ\x00", "s.tar.xz"), "does not end in .zip, .*unpack it"},
 		"an export":             {fileWith("lines", `{"topic":"T"}`, "lines"), "storectl import NEW .*lines"},
 	}, all, refused)
 	b.each(t, map[string]dirInput{
@@ -228,7 +229,7 @@ func TestEachVerbRecognisesEachKindOfInput(t *testing.T) {
 		sound[line], _ = b.run(t, line, b.good)
 	}
 	b.each(t, map[string]dirInput{
-		"a tar.xz":                    {packedWithXZ, "is an archive"},
+		"a tar.gz":                    {packedWithGzip, "is an archive"},
 		"moved with the log beside":   {movedWithLog("../log"), "together with its log.*--commitlog .*moved.log"},
 		"moved with the log below it": {movedWithLog("log"), "together with its log.*--commitlog .*moved.store.log"},
 	}, ending, func(t *testing.T, in dirInput, o dirOutcome) {
@@ -291,15 +292,14 @@ func shortened(name string) func(*testing.T, string, string) string {
 	}
 }
 
-func packedWithXZ(t *testing.T, root, store string) string {
+func packedWithGzip(t *testing.T, root, store string) string {
 	var packed bytes.Buffer
-	compressor, err := xz.NewWriter(&packed)
-	require.NoError(t, err)
+	compressor := gzip.NewWriter(&packed)
 	tarred := tar.NewWriter(compressor)
 	require.NoError(t, tarred.AddFS(os.DirFS(store)))
 	require.NoError(t, tarred.Close())
 	require.NoError(t, compressor.Close())
-	return fileWith("archive", packed.String(), "archive")(t, root, store)
+	return fileWith("s.tar.gz", packed.String(), "s.tar.gz")(t, root, store)
 }
 
 // movedWithLog lets the store remember its log in another folder, and then renames the volume that has both.

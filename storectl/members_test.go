@@ -192,7 +192,7 @@ func TestMembersExplainsWrongCommands(t *testing.T) {
 		"members status":                           `"peers" not set`,
 		"members status --peers a":                 "want HOST:PORT",
 		"members status --peers a:65534":           "from 1 to 65532",
-		"members add --peers a:1":                  "missing HOST:PORT",
+		"members add --peers a:1":                  "usage: storectl members add",
 		"members remove b --peers a:1":             "want HOST:PORT",
 		"members recover store":                    "either --new-group or --plain",
 		"members recover store --plain --self a:1": "go with --new-group",

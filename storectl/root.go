@@ -3,10 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/internal/tool/unpack"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/help"
@@ -42,10 +45,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		Short: "Inspect, repair and serve RocketMQ store directories",
 		Long: `Inspect, repair and serve RocketMQ store directories.
 
-DIR is the broker's storePathRootDir, the folder that holds commitlog. Read-only verbs also accept a
-zip or tar archive of it, also with gzip, bzip2, xz or zstd; see --max-unpacked. If the commit log is
-elsewhere, name it with --commitlog. A store remembers that place once it has been opened for
-writing. Name tiered storage outside DIR with --tiered.
+DIR is the broker's storePathRootDir, the folder that holds commitlog. Read-only verbs also accept
+an archive of it whose name ends in ` + unpack.Endings + `; see --max-unpacked.
+If the commit log is elsewhere, name it with --commitlog. A store remembers that place once it has
+been opened for writing. Name tiered storage outside DIR with --tiered.
 
 Topics and groups may have any name, such as orders.created/eu. The store keeps such a name escaped.
 All verbs show the original and accept both forms.
@@ -68,14 +71,12 @@ that file.`,
 		release = guardOutput(a, cmd, stdout)
 		return errors.Join(refuseURL(cmd), flags.Check(a, cmd, args))
 	}
-	root.SetFlagErrorFunc(explainNumber)
 	root.SetOut(a.Out)
 	root.SetErr(stderr)
 	for _, g := range sections(a) {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, verb := range g.verbs {
 			verb.GroupID = g.id
-			explainArguments(verb)
 			recogniseInput(a, verb, args)
 			flags.AddTiered(a, verb)
 		}
@@ -90,8 +91,8 @@ that file.`,
 	}
 	root.SetArgs(args)
 	verb, err := root.ExecuteContextC(ctx)
-	if err != nil && verb == root {
-		err = suggestVerb(err)
+	if err != nil && a.Verb == nil { // cobra has refused the command line
+		err = fmt.Errorf("%s\nusage: %s; see %q", strings.Join(strings.Fields(err.Error()), " "), verb.UseLine(), verb.CommandPath()+" --help")
 	}
 	if err = cli.JoinOnce(err, a.Out.Flush()); err != nil {
 		a.Trouble(err)

@@ -141,7 +141,7 @@ func zipped(tb testing.TB, fsys fs.FS) fs.FS {
 	z := zip.NewWriter(&b)
 	require.NoError(tb, z.AddFS(fsys))
 	require.NoError(tb, z.Close())
-	archive, err := read.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
+	archive, err := zip.NewReader(bytes.NewReader(b.Bytes()), int64(b.Len()))
 	require.NoError(tb, err)
 	return archive
 }

@@ -15,8 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 )
 
 // TLSMode defines which connections a server accepts, like Java's tls.server.mode.
@@ -214,10 +213,9 @@ func clientAuth(s string) (tls.ClientAuthType, error) {
 // maxPEMFile bounds the bytes of a file of certificates or keys. A system's whole trust store has about 200 KiB.
 const maxPEMFile = 4 << 20
 
-// readPEM also reads files in UTF-16, and those with a byte order mark in front of each joined part.
+// readPEM also reads files with a byte order mark in front of each joined part.
 func readPEM(file string) ([]byte, error) {
-	text, err := safefile.ReadFile(file, maxPEMFile)
-	text, _ = fastjson.ToUTF8(text)
+	text, err := textfile.Read(file, maxPEMFile)
 	return bytes.ReplaceAll(text, []byte("\ufeff"), nil), err
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 )
 
 // Two habits that YAML forbids but that have only one meaning: an address pattern that starts with an unquoted star,
@@ -31,7 +32,11 @@ var (
 
 // parseYAML returns the root of the only document in text. An empty text is an empty mapping.
 func parseYAML(text string) (*yaml.Node, error) {
-	text = strings.ToValidUTF8(properties.ToUTF8(text), "\ufffd") // comments come in any encoding
+	plain, err := textfile.Decode([]byte(text))
+	if err != nil {
+		return nil, err
+	}
+	text = strings.ToValidUTF8(string(plain), "\ufffd") // comments come in any encoding
 	text = blankIndent.ReplaceAllString(bareStar.ReplaceAllString(text, "$1 '$2'$3"), "$1")
 	var root *yaml.Node
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {

@@ -38,13 +38,14 @@ type key struct {
 	secret []byte
 }
 
-// ParseKeys parses a key file: one key on each line, in hex or base64. A # starts a comment. Errors never quote the file.
+// ParseKeys parses a key file in UTF-8: one key on each line, in hex or base64. A # starts a comment. Errors never quote the file.
 func ParseKeys(file []byte) (*Keys, error) {
 	if len(file) > MaxKeyFile {
 		return nil, fmt.Errorf("a key file has at most %d bytes; %s", MaxKeyFile, keyAdvice)
 	}
 	k := &Keys{byID: map[string]*key{}}
-	for i, line := range strings.Split(plainText(file), "\n") {
+	text := strings.NewReplacer("\uFEFF", "", "\r\n", "\n", "\r", "\n").Replace(string(file)) // joined files have several marks
+	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		if line = strings.TrimSpace(line); line == "" {
 			continue
@@ -67,21 +68,6 @@ func ParseKeys(file []byte) (*Keys, error) {
 		return nil, errors.New("the file has no key: " + keyAdvice)
 	}
 	return k, nil
-}
-
-// plainText removes what editors add: byte order marks, carriage returns and UTF-16.
-func plainText(file []byte) string {
-	text := string(file)
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(file) >= 2 && len(file)%2 == 0 && order.Uint16(file) == 0xFEFF {
-			runes := make([]rune, len(file)/2)
-			for i := range runes {
-				runes[i] = rune(order.Uint16(file[2*i:]))
-			}
-			text = string(runes)
-		}
-	}
-	return strings.NewReplacer("\uFEFF", "", "\r\n", "\n", "\r", "\n").Replace(text)
 }
 
 // ID returns the id of the key that encrypts, or "".

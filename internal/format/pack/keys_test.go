@@ -11,10 +11,9 @@ import (
 )
 
 func TestKeyFilesAsPeopleSaveThem(t *testing.T) {
-	wide := strings.Join(strings.Split(newKey+"\r\n", ""), "\x00")
 	for _, file := range []string{
 		newKey + "\n", "\uFEFF" + newKey + "\r\n", " " + strings.ToUpper(newKey) + "\t# since May\n\n",
-		"# old\r" + oldKey + "\r\uFEFF" + newKey, "\xFF\xFE" + wide + "\x00", "\xFE\xFF\x00" + wide,
+		"# old\r" + oldKey + "\r\uFEFF" + newKey,
 		base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{0xa2}, 32)),
 	} {
 		k, err := ParseKeys([]byte(file))

@@ -10,7 +10,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -33,7 +32,6 @@ type floors struct {
 func (f *floors) load(store mappedfile.FS) error {
 	b, err := safefile.Read(store, FloorsFile, layout.Limit(FloorsFile))
 	if err == nil {
-		b, _ = fastjson.ToUTF8(b)
 		err = json.Unmarshal(b, &f.saved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -2,11 +2,9 @@ package fastjson
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -15,6 +13,9 @@ var (
 	ErrTruncated    = errors.New("the text ends too early")
 	ErrTrailingText = errors.New("more text after the end")
 )
+
+// ErrWide is the cause of a [FileError] for a file that [IsWide].
+var ErrWide = errors.New("the text is in UTF-16 or UTF-32: save it as UTF-8")
 
 // FileError is the error of a reader made by [NewFileReader]. It matches [ErrSyntax].
 type FileError struct {
@@ -34,41 +35,27 @@ const byteOrderMark = "\uFEFF"
 
 // source describes the file behind a reader.
 type source struct {
-	text    []byte // as UTF-8, with its comments; positions equal the reader's
-	utf16   bool
-	stopped error // why the reader's text ends before the file does, or nil
+	text    []byte // with its comments; positions equal the reader's
+	stopped error  // why the reader's text ends before the file does, or nil
 }
 
 // NewFileReader returns a reader for a file that a person or a script may have edited. Unlike [NewReader], it accepts
-// UTF-16, a byte-order mark, comments and extra commas. It keeps bytes that are not UTF-8, because RocketMQ 3.1 writes in
+// a byte-order mark, comments and extra commas. It keeps bytes that are not UTF-8, because RocketMQ 3.1 writes in
 // its platform's charset. Its errors are of type [*FileError].
 func NewFileReader(content []byte) *Reader {
-	src := new(source)
-	src.text, src.utf16 = ToUTF8(content)
-	var text []byte
-	text, src.stopped = blankIgnored(bytes.Clone(src.text))
-	return &Reader{s: string(text), file: src}
+	if IsWide(content) {
+		return &Reader{file: &source{stopped: ErrWide}}
+	}
+	text, stopped := blankIgnored(bytes.Clone(content))
+	return &Reader{s: string(text), file: &source{content, stopped}}
 }
 
-// ToUTF8 converts a text from UTF-16, which Windows PowerShell writes by default. It returns any other text unchanged.
-func ToUTF8(b []byte) (text []byte, converted bool) {
-	if len(b) < 2 {
-		return b, false
-	}
-	isASCII := func(u uint16) bool { return u > 0 && u < utf8.RuneSelf }
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		first := order.Uint16(b)
-		hasByteOrderMark := first == 0xFEFF
-		startsWithASCII := len(b) >= 4 && isASCII(first) && isASCII(order.Uint16(b[2:]))
-		if hasByteOrderMark || startsWithASCII {
-			units := make([]uint16, len(b)/2)
-			for i := range units {
-				units[i] = order.Uint16(b[2*i:])
-			}
-			return []byte(string(utf16.Decode(units))), true
-		}
-	}
-	return b, false
+// IsWide reports whether a file begins like UTF-16 or UTF-32: with their mark, or with a zero in every other byte. It only
+// names the cause of a refusal. Its zeros would let such a file pass for a torn one, and an older copy would replace it.
+func IsWide(b []byte) bool {
+	head := string(b[:min(len(b), 4)])
+	marked := strings.HasPrefix(head, "\xff\xfe") || strings.HasPrefix(strings.TrimLeft(head, "\x00"), "\xfe\xff")
+	return marked || len(head) == 4 && strings.Count(head, "\x00") == 2 && (head[0] == 0) == (head[2] == 0)
 }
 
 // blankIgnored overwrites everything that fastjson ignores with spaces. Positions stay the same, and the reader's hot
@@ -149,11 +136,7 @@ func (r *Reader) ErrorAt(pos int, err error) error {
 	if r.file == nil {
 		return fmt.Errorf("%w: offset %d: %w", ErrSyntax, pos, err)
 	}
-	before := r.file.text[:pos]
-	if r.file.utf16 {
-		pos = 2 * len(utf16.Encode(bytes.Runes(before)))
-	}
-	before = bytes.TrimPrefix(before, []byte(byteOrderMark))
+	before := bytes.TrimPrefix(r.file.text[:pos], []byte(byteOrderMark))
 	return &FileError{
 		Offset: int64(pos),
 		Line:   1 + max(bytes.Count(before, []byte("\n")), bytes.Count(before, []byte("\r"))),

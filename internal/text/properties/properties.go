@@ -28,13 +28,12 @@ type Pair struct {
 // escapes; before any other character the backslash is dropped. If two properties have the same name, Java keeps the last
 // one; Parse returns both.
 //
-// Unlike Java, Parse accepts byte-order marks and UTF-16, drops blanks after a value, and keeps the single backslashes of
+// Unlike Java, Parse accepts byte-order marks, drops blanks after a value, and keeps the single backslashes of
 // a Windows path. Errors match [ErrSyntax] and name the line.
 func Parse(text string) ([]Pair, error) {
 	if len(text) > MaxSize {
 		return nil, errTooLarge
 	}
-	text = ToUTF8(text)
 	if before, _, found := strings.Cut(text, "\x00"); found {
 		return nil, fmt.Errorf("%w: line %d: found a zero byte: save the file as UTF-8 text", ErrSyntax, 1+strings.Count(before, "\n"))
 	}
@@ -149,7 +148,7 @@ func Edit(text string, changes []Pair) (string, error) {
 	for _, c := range changes {
 		values[c.Name] = c.Value
 	}
-	lines, next := splitLines(ToUTF8(text)), 0
+	lines, next := splitLines(text), 0
 	var b []byte
 	there := make(map[string]bool, len(changes))
 	for _, p := range pairs {

@@ -1,39 +1,17 @@
 package properties
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 )
 
 // MaxSize is the size limit of a text in bytes. A file with every setting of a 5.x broker has about 20 KiB.
 const MaxSize = 4 << 20
 
 var errTooLarge = fmt.Errorf("%w: larger than the limit of %d MiB: check that this is the right file", ErrSyntax, MaxSize>>20)
-
-// ReadFile returns the text of a settings file. It refuses a file larger than [MaxSize] without reading all of it.
-func ReadFile(name string) (text string, err error) {
-	b, err := safefile.ReadFile(name, MaxSize)
-	if errors.Is(err, safefile.ErrTooLarge) {
-		return "", fmt.Errorf("%s: %w", name, errTooLarge)
-	}
-	return string(b), err
-}
-
-// ToUTF8 converts UTF-16 with a byte-order mark, which PowerShell and Notepad write. It returns other text unchanged.
-func ToUTF8(text string) string {
-	if !strings.HasPrefix(text, "\xff\xfe") && !strings.HasPrefix(text, "\xfe\xff") {
-		return text
-	}
-	b, _ := fastjson.ToUTF8([]byte(text))
-	return strings.TrimPrefix(string(b), "\ufeff")
-}
 
 // blanks are the characters that an editor does not show around a name or value. The wide ones come from web pages,
 // input methods and byte-order marks.

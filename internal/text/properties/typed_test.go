@@ -1,8 +1,6 @@
 package properties_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -46,8 +44,6 @@ func TestEveryWayToSaveAFileGivesTheSameSettings(t *testing.T) {
 	for name, text := range map[string]string{
 		"byte-order mark":     "\ufeff" + clean,
 		"joined files":        "\ufeff# one\nname=a\n\ufeffloud=false\nsize=3",
-		"UTF-16 LE":           "\xff\xfe" + wide + "\x00",
-		"UTF-16 BE":           "\xfe\xff\x00" + wide,
 		"blanks and capitals": " name = a \r\nloud=FALSE\t\r\nsize\u00a0= 3 \r\n",
 		"a line overridden":   "size=many\n" + clean,
 		"a value left open":   clean + "waitMillis=\n",
@@ -67,12 +63,9 @@ func TestEveryWayToSaveAFileGivesTheSameSettings(t *testing.T) {
 }
 
 func TestAFileAboveTheLimitIsRefused(t *testing.T) {
-	file, text := filepath.Join(t.TempDir(), "broker.conf"), strings.Repeat("#", properties.MaxSize+1)
-	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	_, err := properties.ReadFile(file)
+	_, err := properties.Parse(strings.Repeat("#", properties.MaxSize+1))
 	require.ErrorContains(t, err, "limit of 4 MiB")
-	_, err = properties.Parse(text)
 	require.ErrorIs(t, err, properties.ErrSyntax)
-	_, err = properties.Parse(text[1:])
+	_, err = properties.Parse(strings.Repeat("#", properties.MaxSize))
 	require.NoError(t, err)
 }

@@ -141,7 +141,7 @@ func TestTheListHasWhatRocketMQServesAndTheWholeLog(t *testing.T) {
 		var b bytes.Buffer
 		w := zip.NewWriter(&b)
 		require.NoError(t, errors.Join(w.AddFS(s.dir.FS), w.Close()))
-		packed, err := read.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
+		packed, err := zip.NewReader(bytes.NewReader(b.Bytes()), int64(b.Len()))
 		require.NoError(t, err)
 		s.open(packed)
 		require.Equal(t, all, s.all())

@@ -10,15 +10,8 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/simplifiedchinese"
-	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
-
-const byteOrderMark = "\ufeff"
-
-// markedUTF16 takes the byte order from the mark.
-var markedUTF16 = unicode.UTF16(unicode.BigEndian, unicode.ExpectBOM)
 
 // findCharset returns a character set and its standard name.
 func findCharset(name string) (encoding.Encoding, string, error) {
@@ -32,26 +25,17 @@ func findCharset(name string) (encoding.Encoding, string, error) {
 	return e, label, err
 }
 
-// toUTF8 returns b as UTF-8 without a byte order mark, or false if b is not text.
+// toUTF8 returns b as UTF-8 without a byte order mark, or false if b is not text. A mark outranks the character set.
 func (r *Reader) toUTF8(b []byte) ([]byte, bool) {
-	if rest, marked := bytes.CutPrefix(b, []byte(byteOrderMark)); marked {
-		return rest, utf8.Valid(rest)
-	}
-	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) {
-		return r.convert(markedUTF16, b)
-	}
 	valid := utf8.Valid(b)
-	switch {
-	case r.opts.charset == nil:
-		if !valid && looksLikeGBK(b) {
-			return r.convert(simplifiedchinese.GB18030, b)
-		}
-	case !valid || r.opts.mayPassAsUTF8(b):
-		if text, ok := r.convert(r.opts.charset, b); ok {
-			return text, true
+	if !valid || r.opts.charset != nil && r.opts.mayPassAsUTF8(b) {
+		var err error
+		r.text, _, err = transform.Append(r.converter, r.text[:0], b)
+		if err == nil && utf8.Valid(r.text) && !bytes.Contains(r.text, []byte("\ufffd")) {
+			return r.text, true
 		}
 	}
-	return b, valid
+	return bytes.TrimPrefix(b, []byte("\ufeff")), valid
 }
 
 // IsUTF8 reports whether Decode takes a text for UTF-8.
@@ -68,35 +52,4 @@ func (d *Decoder) mayPassAsUTF8(b []byte) bool {
 	// Many characters of GBK are valid two-byte sequences. Longer sequences hardly ever arise by chance.
 	_, singleByte := d.charset.(*charmap.Charmap)
 	return !singleByte && !slices.ContainsFunc(b, func(c byte) bool { return c >= 0xe0 })
-}
-
-func (r *Reader) convert(from encoding.Encoding, b []byte) ([]byte, bool) {
-	converter := r.converters[from]
-	if converter == nil {
-		converter = from.NewDecoder()
-		r.converters[from] = converter
-	}
-	var err error
-	r.text, _, err = transform.Append(converter, r.text[:0], b)
-	return bytes.TrimPrefix(r.text, []byte(byteOrderMark)), err == nil && !bytes.Contains(r.text, []byte("\ufffd"))
-}
-
-// looksLikeGBK reports whether at least half of the characters beyond ASCII are common Chinese ones. Latin-1 is often
-// valid GBK too, but its second bytes are ASCII letters.
-func looksLikeGBK(b []byte) bool {
-	if hasControls(b) {
-		return false
-	}
-	balance := 0
-	for i := 0; i < len(b); i++ {
-		if lead := b[i]; lead >= utf8.RuneSelf {
-			i++
-			if i < len(b) && lead >= 0xa1 && lead <= 0xf7 && b[i] >= 0xa1 {
-				balance++
-			} else {
-				balance--
-			}
-		}
-	}
-	return balance >= 0
 }

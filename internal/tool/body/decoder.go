@@ -4,6 +4,7 @@ package body
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,11 +12,13 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 )
 
-// Options describe what cannot be guessed from a body.
+// Options describe what a body does not tell.
 type Options struct {
 	Charset   string // of text that is not UTF-8, such as "big5"
 	Proto     string // the file name of a descriptor set
@@ -36,6 +39,10 @@ const maxDepth = 200
 
 var errDeep = fmt.Errorf("the body is nested more than %d levels deep", maxDepth)
 
+// ErrNotUTF8 comes with a body of the kind [Binary] that may be text in another character set. Its bytes can still be searched
+// for ASCII, which those sets share.
+var ErrNotUTF8 = errors.New("the body is not UTF-8: if it is text, name its character set with --charset, such as gbk, euc-kr or latin1")
+
 // Decoded is a decoded body. Its slices may alias the record.
 type Decoded struct {
 	Kind  string
@@ -44,7 +51,7 @@ type Decoded struct {
 	Plain []byte // the bytes after decompression; also set if only a later step fails
 }
 
-// Decoder decodes bodies. Many goroutines may share one. A nil Decoder guesses.
+// Decoder decodes bodies. Many goroutines may share one. A nil Decoder has no options.
 type Decoder struct {
 	charsetName string
 	charset     encoding.Encoding
@@ -94,19 +101,20 @@ func Escape(b []byte) []byte {
 
 // Reader decodes one body after another, and reuses its buffers. It is for one goroutine.
 type Reader struct {
-	opts       Decoder
-	unpacker   unpacker
-	wire       wireWriter
-	converters map[encoding.Encoding]*encoding.Decoder
-	text       []byte
+	opts      Decoder
+	unpacker  unpacker
+	wire      wireWriter
+	converter transform.Transformer
+	text      []byte
 }
 
 // NewReader returns a Reader with the options of d.
 func (d *Decoder) NewReader() *Reader {
-	r := &Reader{converters: make(map[encoding.Encoding]*encoding.Decoder)}
+	r := new(Reader)
 	if d != nil {
 		r.opts = *d
 	}
+	r.converter = unicode.BOMOverride(cmp.Or(r.opts.charset, encoding.Nop).NewDecoder())
 	return r
 }
 
@@ -144,16 +152,18 @@ func (r *Reader) interpret(b []byte) (out Decoded, err error) {
 			return out, err
 		}
 	}
-	if !readable {
+	switch mayBeText := !isText && NeedsCharset(b); {
+	case mayBeText && r.opts.charset == nil:
+		return Decoded{Kind: Binary}, ErrNotUTF8
+	case mayBeText:
+		return out, errors.New("the body is not valid " + strings.ToUpper(r.opts.charsetName) + ": try another --charset")
+	case !readable:
 		if fields, ok := r.wire.toJSON(b); ok {
 			return Decoded{Kind: Wire, Text: fields, JSON: true}, nil
 		}
 	}
-	switch {
-	case isText && bytes.IndexByte(text, 0) < 0:
+	if isText && bytes.IndexByte(text, 0) < 0 {
 		return Decoded{Kind: Text, Text: text}, nil
-	case r.opts.charset != nil && !hasControls(b):
-		return out, errors.New("the body is not valid " + strings.ToUpper(r.opts.charsetName) + ": try another --charset")
 	}
 	return Decoded{Kind: Binary}, nil
 }
@@ -189,5 +199,8 @@ func hasControls(b []byte) bool {
 	}
 	return false
 }
+
+// NeedsCharset reports whether b may be text, but is not UTF-8.
+func NeedsCharset(b []byte) bool { return !hasControls(b) && !utf8.Valid(b) }
 
 func isReadable(b []byte) bool { return !hasControls(b) && utf8.Valid(b) }

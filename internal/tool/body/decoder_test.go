@@ -54,9 +54,11 @@ func TestBodiesAreDecodedAsWritten(t *testing.T) {
 		{"", "\ufeff" + person, body.JSON, person},
 		{"", "\xff\xfe[\x00]\x00", body.JSON, "[]"},
 		{"", "\xfe\xff\x00[\x00]", body.JSON, "[]"},
-		{"", inGBK, body.JSON, person},
+		{"gbk", inGBK, body.JSON, person},
 		{"", "x^2 is not zlib", body.Text, "x^2 is not zlib"},
-		{"", "M\xfcller", body.Binary, `M\xfcller`},
+		{"", "\x00\xfc", body.Binary, `\x00\xfc`},
+		{"euc-kr", "\xc7\xd1\xb1\xdb", body.Text, "한글"},
+		{"gbk", "\xff\xfe[\x00]\x00", body.JSON, "[]"},
 		{"", order, body.Wire, `{"1":9007199254740993,"2":"Ann","3":[{"1":1},{"1":2}]}`},
 		{"", "\x09\x00\x00\x00\x00\x00\x00\xf8\x3f\x12\x01\xff", body.Wire, `{"1":1.5,"2":"/w=="}`},
 		{"latin1", "M\xfcller", body.Text, "Müller"},
@@ -74,12 +76,20 @@ func TestBodiesAreDecodedAsWritten(t *testing.T) {
 	}
 }
 
+func TestNoCharacterSetIsGuessed(t *testing.T) {
+	for _, stored := range []string{inGBK, "\xc7\xd1\xb1\xdb", "M\xfcller"} {
+		got, err := new(body.Decoder).Decode(record(stored))
+		require.ErrorIs(t, err, body.ErrNotUTF8)
+		require.Equal(t, body.Decoded{Kind: body.Binary, Text: body.Escape([]byte(stored)), Plain: []byte(stored)}, got)
+	}
+}
+
 func TestAReaderUnpacksLayersAndSurvivesTornOnes(t *testing.T) {
 	reader := new(body.Decoder).NewReader()
 	for _, kind := range []string{"gzip", "zstd", "lz4", "zlib"} {
-		torn, _ := reader.Decode(record(pack(t, inGBK, kind)[:14]))
+		torn, _ := reader.Decode(record(pack(t, person, kind)[:14]))
 		require.False(t, torn.JSON)
-		got, err := reader.Decode(&commitlog.Record{SysFlag: message.FlagCompressed, Body: []byte(pack(t, inGBK, kind, "zlib"))})
+		got, err := reader.Decode(&commitlog.Record{SysFlag: message.FlagCompressed, Body: []byte(pack(t, person, kind, "zlib"))})
 		require.NoError(t, err, kind)
 		require.JSONEq(t, person, string(got.Text))
 	}
@@ -158,7 +168,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func BenchmarkDecode(b *testing.B) {
-	for name, stored := range map[string]string{"json": person, "gbk": inGBK, "protobuf": order, "gzip": pack(b, person, "gzip"), "zstd": pack(b, person, "zstd")} {
+	for name, stored := range map[string]string{"json": person, "protobuf": order, "gzip": pack(b, person, "gzip"), "zstd": pack(b, person, "zstd")} {
 		b.Run("body="+name, func(b *testing.B) {
 			reader, r := new(body.Decoder).NewReader(), record(stored)
 			b.ReportAllocs()

@@ -120,9 +120,9 @@ func (l *feed) endSecond() {
 	if l.leftOut > 0 {
 		l.note("Too fast to show: "+page.Count(l.leftOut)+" more.", l.form.At("/messages", "order", "oldest", "after", l.last))
 	}
-	if expr := l.form.chosen.Expr; expr != nil && len(expr.Warnings()) > l.warned {
-		l.warned = len(expr.Warnings())
-		l.note(strings.Join(expr.Warnings(), "; "), "")
+	if warnings := l.form.chosen.SkipWarnings(); len(warnings) > l.warned {
+		l.warned = len(warnings)
+		l.note(strings.Join(warnings, "; "), "")
 	}
 	l.second, l.shown, l.leftOut = time.Now(), 0, 0
 	l.out.flush()

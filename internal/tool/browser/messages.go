@@ -113,10 +113,7 @@ func (s *Server) writeRows(ctx context.Context, out *Stream, f *form, rows *rowM
 // warnings names doubtful values, skipped messages, and archives that cannot be read.
 func (s *Server) warnings(f *form) []string {
 	chosen := f.chosen
-	warnings := slices.Concat(chosen.Warnings, f.Columns.Warnings())
-	if chosen.Expr != nil {
-		warnings = append(warnings, chosen.Expr.Warnings()...)
-	}
+	warnings := slices.Concat(chosen.Warnings, f.Columns.Warnings(), chosen.SkipWarnings())
 	set := s.dir.Archives()
 	defer set.Close()
 	for _, p := range set.Unread {

@@ -3,6 +3,7 @@ package browser
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"slices"
 
@@ -116,6 +117,9 @@ func (m *rowMaker) addBody(out *row, r *commitlog.Record) {
 			d.Plain = r.Body
 		}
 		out.Kind, d = "binary", body.Decoded{Text: []byte(names.EscapeControls(clip(d.Plain, openBody)))}
+		if errors.Is(err, body.ErrNotUTF8) {
+			out.Kind = "not UTF-8 (see --charset)"
+		}
 	}
 	text := clip(d.Text, openBody)
 	out.Open, out.Cut = []token{{Text: text}}, out.Cut || len(d.Text) > openBody

@@ -9,7 +9,9 @@ func (p *Plan) judge(f *file, in *piece, m *record) (stored, atHome bool) {
 	if p.opts.Unjudged == nil || isErased(m) {
 		return p.matches(f, in, m)
 	}
-	p.opts.See(m)
+	if p.opts.See != nil {
+		p.opts.See(m)
+	}
 	before := p.opts.Unjudged()
 	if stored, atHome = p.matches(f, in, m); !stored && !atHome && len(m.Body) > 0 && p.opts.Unjudged() > before {
 		p.Skipped++

@@ -35,7 +35,7 @@ type Options struct {
 	Match func(*commitlog.Record) bool
 	// Probe is the same condition, for messages outside the log and for those with changed fields. Default: Match.
 	Probe func(*commitlog.Record) bool
-	// Unjudged, if set, returns how often Match and Probe had no answer so far. See must be set with it, and receives each
+	// Unjudged, if set, returns how often Match and Probe had no answer so far. See, if set with it, receives each
 	// message that is not erased yet.
 	Unjudged func() int64
 	See      func(*commitlog.Record)
@@ -45,7 +45,7 @@ type Options struct {
 	Terms []string
 	// InWords says that Match also finds Terms inside longer words. A message that stays then keeps a term that way too.
 	InWords bool
-	// Bodies decodes the bodies that stay, to find Terms in them. Nil guesses.
+	// Bodies decodes the bodies that stay, to find Terms in them. It may be nil.
 	Bodies *body.Decoder
 	// Dir is the path of the store, if it has one. It helps to name snapshots.
 	Dir string

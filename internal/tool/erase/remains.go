@@ -52,7 +52,7 @@ func InWords(expression string) bool {
 // term is one of [Options.Terms].
 type term struct {
 	text   []byte
-	inGBK  []byte // nil unless it differs; such bytes can be valid UTF-8, and are then not decoded
+	inGBK  []byte // nil unless it differs; such bytes can be valid UTF-8, and then nothing else warns of them
 	erased bool   // a chosen message loses it
 	names  bool   // it is in a topic or an id of a chosen message, which stay
 	shared bool   // a valid record keeps it as a whole word
@@ -76,8 +76,12 @@ func (p *Plan) textOf(in *piece) []byte {
 	if len(p.terms) == 0 || in.condition == scrap {
 		return nil
 	}
-	if decoded, err := p.bodies.Decode(&in.rec); err == nil && decoded.Text != nil {
+	decoded, _ := p.bodies.Decode(&in.rec) // it returns as much as it could decode
+	switch {
+	case decoded.Text != nil:
 		return decoded.Text
+	case decoded.Plain != nil:
+		return decoded.Plain
 	}
 	return plainBody(&in.rec)
 }

@@ -10,7 +10,7 @@ import (
 	"io"
 	"iter"
 
-	"golang.org/x/text/encoding/unicode"
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 )
 
 // MaxLine limits a line, in bytes. It is the largest body that a producer sends by default.
@@ -25,8 +25,8 @@ type Line struct {
 	Text   string
 }
 
-// Read yields the lines from a number on, each as soon as it is complete. It drops a byte order mark and trailing blank lines,
-// and turns UTF-16 with a mark into UTF-8. All other bytes stay as they are. An empty line before more text is an error.
+// Read yields the lines from a number on, each as soon as it is complete. It decodes the text with package textfile,
+// and drops trailing blank lines. An empty line before more text is an error.
 func Read(in io.Reader, from int64) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		if err := read(in, from, yield); err != nil {
@@ -36,10 +36,17 @@ func Read(in io.Reader, from int64) iter.Seq2[Line, error] {
 }
 
 func read(in io.Reader, from int64, yield func(Line, error) bool) error {
-	lines := bufio.NewScanner(decode(bufio.NewReader(in)))
+	lines := bufio.NewScanner(textfile.NewReader(in))
 	lines.Buffer(make([]byte, 64<<10), MaxLine+len("\r\n"))
 	var held []Line
 	var n, empty int64
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		size, line, _ := bufio.ScanLines(data, atEOF) // it never fails
+		if n == 0 && (atEOF || len(data) > MaxLine) {
+			return size, line, refuseReturns(data)
+		}
+		return size, line, nil
+	})
 	for lines.Scan() && lines.Err() == nil { // after an error, the last line may be incomplete
 		n++
 		if n < from {
@@ -79,23 +86,10 @@ func tooLong(n int64) error {
 	return fmt.Errorf("line %d is longer than the limit of %d MiB: each line must be one message", n, MaxLine>>20)
 }
 
-// decode follows a byte order mark.
-func decode(in *bufio.Reader) io.Reader {
-	switch {
-	case startsWith(in, "\ufeff"):
-		_, _ = in.Discard(len("\ufeff")) // they are in the buffer
-	case startsWith(in, "\xff\xfe"), startsWith(in, "\xfe\xff"):
-		return unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(in)
+// refuseReturns returns an error for a text without a line feed, whose lines end as on the old Mac OS.
+func refuseReturns(text []byte) error {
+	if !bytes.ContainsRune(text, '\n') && bytes.ContainsRune(bytes.TrimSpace(text), '\r') {
+		return errors.New("the lines end with only a carriage return: save the text with LF or CRLF")
 	}
-	return in
-}
-
-// startsWith waits for no more bytes than it needs, because a pipe may fall silent after a short line.
-func startsWith(in *bufio.Reader, mark string) bool {
-	for n := 1; n <= len(mark); n++ {
-		if head, _ := in.Peek(n); string(head) != mark[:n] { // the next read meets the error again
-			return false
-		}
-	}
-	return true
+	return nil
 }

@@ -50,23 +50,25 @@ func TestALineComesBeforeTheNextRead(t *testing.T) {
 }
 
 func TestFilesThatWouldBeMisreadAreRefused(t *testing.T) {
-	check := func(text string) error { return linefile.CheckForm(strings.NewReader(text), int64(len(text))) }
 	for text, want := range map[string]string{
 		"a\rb\r": "carriage return", "\xff\xfea\x00\r\x00b\x00": "carriage return",
 		"a\x00\n\x00": "without a byte order mark", "\x00a\x00\n": "without a byte order mark",
 		"\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32", "\xff\xfea\x00b": "half a character",
+		"`O}Y\n\x00": "without a byte order mark", "a\x00b\n": "zero byte",
 	} {
-		require.ErrorContains(t, check(text), want)
+		got, err := readAll(strings.NewReader(text), 1)
+		require.ErrorContains(t, err, want)
+		require.Empty(t, got, want)
 	}
-	for _, text := range []string{"", "a\r", "a\rb\nc", "a\x00b\n", "\xd6\xd0\r\n", "\xff\xfea\x00\r\x00\n\x00"} {
-		require.NoError(t, check(text))
+	for _, text := range []string{"", "a\r", "a\rb\nc", "\xd6\xd0\r\n", "\xff\xfea\x00\r\x00\n\x00"} {
+		_, err := readAll(strings.NewReader(text), 1)
+		require.NoError(t, err)
 	}
 }
 
 func FuzzRead(f *testing.F) {
 	f.Add("\ufeffa\r\n \nb\n\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		_ = linefile.CheckForm(strings.NewReader(text), int64(len(text))) // must not panic
 		n := int64(0)
 		for l, err := range linefile.Read(strings.NewReader(text), 1) {
 			n++

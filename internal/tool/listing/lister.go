@@ -34,6 +34,9 @@ type Lister struct {
 	Columns  *where.Columns   // the value of --column; may be nil
 	Trouble  func(error)      // for the plain forms: receives why a body cannot be decompressed
 
+	// NotUTF8 counts the bodies in the forms "text" and "plain" that may be text in another character set.
+	NotUTF8 int64
+
 	undecoded      int64 // bodies that were listed as bytes
 	firstUndecoded error
 }
@@ -161,6 +164,9 @@ func (l *Lister) Body(r *read.LogRecord) []byte {
 		}
 	case "redacted":
 		b = read.RedactedBody(b)
+	}
+	if (l.BodyForm == "text" || l.BodyForm == "plain") && body.NeedsCharset(b) {
+		l.NotUTF8++
 	}
 	if l.BodyForm == "base64" || l.BodyForm == "plain-base64" {
 		return base64.StdEncoding.AppendEncode(nil, b)

@@ -2,11 +2,13 @@ package selection
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
@@ -33,9 +35,12 @@ type Selection struct {
 	bodies *body.Decoder
 	flags  []string        // the flag of each list in Filter.OneOf
 	unmet  map[string]bool // see CountKeys
+
+	unsearched      int64 // bodies that may have Text, but cannot be decoded
+	firstUnsearched string
 }
 
-// Compile checks the values and reads the files of keys. A nil decoder guesses. Each error is an [*Error].
+// Compile checks the values and reads the files of keys. The decoder may be nil. Each error is an [*Error].
 func (s Spec) Compile(bodies *body.Decoder) (*Selection, error) {
 	for pair := range slices.Chunk(s.Args(), 2) {
 		flag, value := pair[0], pair[1]
@@ -70,7 +75,7 @@ func (s *Selection) Bind(d *read.Dir, report func(finding.Finding)) {
 // Clone returns the same selection with its own counts of skipped messages.
 func (s *Selection) Clone() *Selection {
 	c := *s
-	c.Filter.Where, c.Warnings, c.unmet = nil, nil, nil
+	c.Filter.Where, c.Warnings, c.unmet, c.unsearched = nil, nil, nil, 0
 	_ = c.addContent() // it has compiled before
 	if s.Expr != nil {
 		c.Expr.PopTopic = s.Expr.PopTopic
@@ -202,7 +207,7 @@ func (s *Selection) addContent() (err error) {
 		s.Filter.Where = s.Expr.Match
 	}
 	if s.Text != "" {
-		prepend(&s.Filter, hasText(s.Text, s.bodies.NewReader()))
+		prepend(&s.Filter, s.hasText())
 	}
 	if s.Selector != "" {
 		parsed, err := filter.ParseSelector(s.Selector)
@@ -218,7 +223,9 @@ func (s *Selection) addContent() (err error) {
 }
 
 // hasText returns the condition for [Spec.Text].
-func hasText(text string, bodies *body.Reader) func(*commitlog.Record) bool {
+func (s *Selection) hasText() func(*commitlog.Record) bool {
+	text, bodies := s.Text, s.bodies.NewReader()
+	isASCII := utf8.RuneCountInString(text) == len(text)
 	host, offset, err := message.ParseOffsetID(text)
 	want, isID := []byte(text), err == nil
 	var unescaped []byte
@@ -237,9 +244,42 @@ func hasText(text string, bodies *body.Reader) func(*commitlog.Record) bool {
 		if bytes.HasPrefix(r.Body, []byte(`{"`)) && bodies.IsUTF8(r.Body) { // decoding would only validate it
 			return inJSON(r.Body)
 		}
-		decoded, _ := bodies.Decode(r) // what it could not decode is empty
-		return inJSON(decoded.Text) || bytes.Contains(decoded.Plain, want)
+		decoded, err := bodies.Decode(r) // what it could not decode is empty
+		if inJSON(decoded.Text) || bytes.Contains(decoded.Plain, want) {
+			return true
+		}
+		if errors.Is(err, body.ErrNotUTF8) && isASCII {
+			return inJSON(decoded.Plain)
+		}
+		if err != nil {
+			s.unsearched++
+			if s.unsearched == 1 {
+				s.firstUnsearched = fmt.Sprintf("first in %s/%d at queue offset %d: %v", names.Show(string(r.Topic)), r.QueueID, r.QueueOffset, err)
+			}
+		}
+		return false
 	}
+}
+
+// Skipped counts the messages that [Selection.SkipWarnings] describes.
+func (s *Selection) Skipped() int64 {
+	if s.Expr == nil {
+		return s.unsearched
+	}
+	return s.unsearched + s.Expr.Skipped()
+}
+
+// SkipWarnings describes the messages so far for which Where or Text had no answer. Each sentence begins with the flag.
+func (s *Selection) SkipWarnings() (list []string) {
+	if s.Expr != nil {
+		for _, warning := range s.Expr.Warnings() {
+			list = append(list, "--where "+warning)
+		}
+	}
+	if s.unsearched > 0 {
+		list = append(list, fmt.Sprintf("--text skipped messages whose body could not be decoded: %d; %s", s.unsearched, s.firstUnsearched))
+	}
+	return list
 }
 
 // ofTopic returns the filter for a stored topic name. It also matches the name as it was typed, which a damaged or foreign record may have.

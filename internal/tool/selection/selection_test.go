@@ -2,6 +2,8 @@ package selection_test
 
 import (
 	"encoding/binary"
+	"os"
+	"path/filepath"
 	"testing"
 	"unicode/utf16"
 
@@ -17,16 +19,29 @@ func inUTF16(text string, order binary.AppendByteOrder) (b []byte) {
 	return b
 }
 
+func keysFrom(t *testing.T, content []byte) ([]string, error) {
+	name := filepath.Join(t.TempDir(), "keys.txt")
+	require.NoError(t, os.WriteFile(name, content, 0o600))
+	s, err := selection.Spec{KeyFiles: []string{name}}.Compile(nil)
+	if err != nil {
+		return nil, err
+	}
+	return s.AllKeys, nil
+}
+
 func TestListsOfKeysAreReadAsPeopleSaveThem(t *testing.T) {
 	for _, text := range []string{"a-1\n王一", "\ufeffa-1\r\n\r\n 王一\t\r\n", "a-1\r王一\r", "\"a-1\"\n\"\"\n\ufeff王一\n"} {
-		for _, b := range [][]byte{[]byte(text), inUTF16(text, binary.LittleEndian), inUTF16(text, binary.BigEndian)} {
-			keys, err := selection.ParseKeys(b)
+		for _, b := range [][]byte{[]byte(text), inUTF16("\ufeff"+text, binary.LittleEndian), inUTF16("\ufeff"+text, binary.BigEndian)} {
+			keys, err := keysFrom(t, b)
 			require.NoError(t, err, "%q", b)
 			require.Equal(t, []string{"a-1", "王一"}, keys)
 		}
 	}
-	for text, want := range map[string]string{"": "empty", "\xff\xfe": "empty", "a\r\n\xb6\xa9": "line 2", "PK\x03\x04": "line 1", "\xff\xfea\x00b": "line 1"} {
-		_, err := selection.ParseKeys([]byte(text))
+	for text, want := range map[string]string{
+		"a\x00\n\x00": "without a byte order mark", "": "empty",
+		"\xff\xfe": "empty", "a\r\n\xb6\xa9": "line 2", "PK\x03\x04": "line 1", "\xff\xfea\x00b": "line 1",
+	} {
+		_, err := keysFrom(t, []byte(text))
 		require.ErrorContains(t, err, want)
 	}
 }

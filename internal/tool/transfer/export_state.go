@@ -27,7 +27,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -287,7 +286,6 @@ func (s *stateExporter) settings() (lines []StateLine, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w; correct the file, or export without --state", err)
 		}
-		text, _ = fastjson.ToUTF8(text)
 		lines = append(lines, StateLine{State: stateFile, File: name, Text: string(text)})
 	}
 	return lines, nil

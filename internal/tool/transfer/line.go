@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -109,14 +108,6 @@ func (w *words) UnmarshalJSON(b []byte) error {
 
 // errStateLine reports an object that is a [StateLine].
 var errStateLine = errors.New("the line holds state")
-
-// withoutLastComma removes the comma that deleting the last field leaves.
-func withoutLastComma(object []byte) []byte {
-	if fields, ok := bytes.CutSuffix(bytes.TrimSpace(object[:len(object)-1]), []byte(",")); ok {
-		return slices.Concat(fields, []byte("}"))
-	}
-	return object
-}
 
 // parseLine decodes one JSON object and applies its plain fields to its record. It may return errStateLine.
 func parseLine(object []byte) (Record, error) {

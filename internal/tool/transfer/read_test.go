@@ -2,10 +2,8 @@ package transfer
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -13,7 +11,6 @@ import (
 	"testing/iotest"
 	"unicode/utf16"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -59,37 +56,21 @@ func inUTF16(text string, order binary.AppendByteOrder) string {
 	return string(b)
 }
 
-func gzipped(t *testing.T, text string) string {
-	t.Helper()
-	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
-	_, err := io.WriteString(w, text)
-	require.NoError(t, errors.Join(err, w.Close()))
-	return b.String()
-}
-
 func TestEveryWayOfSavingGivesTheSameRecords(t *testing.T) {
 	a, b := lineOf(t, sample(0)), lineOf(t, sample(1))
 	raw := sample(1).AppendTo(sample(0).AppendTo(nil))
 	var pretty bytes.Buffer
 	require.NoError(t, json.Indent(&pretty, []byte("["+a+","+b+"]"), "", "  "))
-	z, err := zstd.NewWriter(nil)
-	require.NoError(t, err)
 	for name, input := range map[string]string{
 		"lines":              a + b,
 		"raw":                string(raw),
-		"marks in each part": "\ufeff" + a + "\ufeff" + b + "\x1a",
 		"blank lines, CRLF":  strings.ReplaceAll("\n "+a+"\n"+b, "\n", "\r\n"),
 		"no line ends":       strings.ReplaceAll(a+b, "\n", ""),
-		"PowerShell":         inUTF16("\ufeff"+a+"\ufeff"+b, binary.LittleEndian),
-		"UTF-16 big-endian":  inUTF16(a+b, binary.BigEndian),
-		"comments":           "# part 1\n" + a + "//" + a + b + "# end",
-		"trailing comma":     edit(a, " ") + b,
+		"PowerShell":         inUTF16("\ufeff"+a+b, binary.LittleEndian),
+		"UTF-16 big-endian":  inUTF16("\ufeff"+a+b, binary.BigEndian),
+		"a mark":             "\ufeff" + a + b,
 		"jq -s":              pretty.String(),
-		"joined arrays":      "[" + a + "][][" + b + ",]",
-		"joined gzip":        gzipped(t, a) + gzipped(t, b),
-		"gzip of UTF-16":     gzipped(t, inUTF16("\ufeff"+a+b, binary.LittleEndian)),
-		"zstd of raw":        string(z.EncodeAll(raw, nil)),
+		"joined arrays":      "[" + a + "][][" + b + "]",
 		"respelled numbers":  edit(a, `"queueId":"0","storeTimestamp":1.7e12`) + edit(b, `"queueOffset":1.0,"tags":null`),
 		"a long extra field": edit(a, `"note":{"x":"`+strings.Repeat("x", 3*bufferSize)+`"}`) + b,
 	} {
@@ -102,22 +83,27 @@ func TestEveryWayOfSavingGivesTheSameRecords(t *testing.T) {
 func TestBadInputIsRefusedWithItsPlace(t *testing.T) {
 	a, damaged := lineOf(t, sample(0)), sample(1)
 	damaged.BodyCRC++
-	packed := gzipped(t, a)
 	for input, want := range map[string]string{
 		a + "\n" + a[:40]:                    "record 2: line 3: the input ends in the middle",
-		"[" + a:                              "ends inside an array",
-		packed[:len(packed)-3]:               "ends in the middle",
+		"[" + a:                              "ends in the middle",
+		inUTF16(a, binary.BigEndian):         "UTF-16 without a byte order mark",
+		a + "\ufeff" + a:                     `line 2: invalid JSON: invalid character '\ufeff'`,
+		a + "# part 2\n" + a:                 "without comments",
+		a + "\n7\n" + a:                      "line 3: invalid JSON: found 7",
+		a + edit(a, " "):                     "line 2: invalid JSON",
+		"\x1f\x8b\x08\x00":                   "unpack a packed file",
+		a + "\n{\n}\n" + a:                   `line 3: the field "record"`,
 		string(sample(0).AppendTo(nil)[:50]): "record 1: the input ends in the middle",
-		a + "looked at":                      "line 2: found 'l'",
-		a[:120] + "\n" + a[120:]:             "do not wrap",
+		a + "looked at":                      "line 2: invalid JSON: invalid character 'l'",
+		a[:120] + "\n" + a[120:]:             `line 1: invalid JSON: invalid character '\n' in string`,
 		a + lineOf(t, damaged):               "line 2: body CRC",
 		`{"topic":"T"}`:                      `"record" is missing`,
-		"PK\x03\x04":                         "zip: unpack it",
+		"PK\x03\x04":                         "unpack a packed file",
 		edit(a, `"topic":" "`):               "invalid topic",
 		edit(a, `"topic":7`):                 `"topic" must be text`,
 		edit(a, `"topic":"SELF_TEST_TOPIC"`): "reserved",
 		edit(a, `"storeTimestamp":17e8`):     "must be in ms",
-		"/* x */" + a:                        "a comment must start",
+		"/* x */" + a:                        "without comments",
 		edit(a, `"body":"aGk="`):             `remove "body"`,
 		edit(a, `"properties":{"KEYS":"z"}`): `remove "properties"`,
 		edit(a, `"queueId":-1`):              "whole number",
@@ -162,7 +148,7 @@ func TestEditsChangeTheRecord(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	line := edit(lineOf(f, sample(0)), `"topic":"U","tags":"x"`)
 	f.Add([]byte(line))
-	f.Add([]byte(inUTF16("["+line+"]", binary.LittleEndian)))
+	f.Add([]byte(inUTF16("\ufeff["+line+"]", binary.LittleEndian)))
 	f.Add(sample(0).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		accepted, _ := readAll(bytes.NewReader(input))
@@ -177,9 +163,9 @@ type cycle string
 
 func (c cycle) Read(b []byte) (int, error) { return copy(b, c), nil }
 
-func TestAnEndlessCommentIsRefused(t *testing.T) {
+func TestEndlessBlanksAreRefused(t *testing.T) {
 	var last error
-	for _, err := range Read(cycle(strings.Repeat("#", 1<<16))) {
+	for _, err := range Read(cycle(strings.Repeat(" ", 1<<16))) {
 		last = err
 	}
 	require.ErrorContains(t, last, "line 1: ")

@@ -2,6 +2,7 @@ package where
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -174,6 +175,8 @@ func (e *Expr) body() value {
 func (e *Expr) bodyText() value {
 	e.decode()
 	switch {
+	case errors.Is(e.decodeErr, body.ErrNotUTF8) && e.onlyASCII:
+		return textValue(e.decoded.Plain)
 	case e.decodeErr != nil:
 		return e.fail(problem{reason: undecoded, err: e.decodeErr})
 	case e.decoded.Kind == body.Binary || e.decoded.Kind == body.Wire:
@@ -193,7 +196,7 @@ func (e *Expr) bodyWith(key value) value {
 	case v.kind != text:
 		return v
 	case e.decoded.Kind == body.Binary:
-		return e.fail(problem{reason: undecoded, err: errBinary})
+		return e.fail(problem{reason: undecoded, err: cmp.Or(e.decodeErr, errBinary)})
 	case bytes.HasPrefix(bytes.TrimSpace(v.b), []byte("{")) || bytes.HasPrefix(v.b, []byte("[{")):
 		return e.fail(problem{reason: undecoded, err: errBadJSON})
 	}

@@ -8,6 +8,7 @@ package where
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -30,6 +31,8 @@ type Expr struct {
 	skipped  [reasons]tally
 	usages   []*usage
 	nilTests fieldSet
+	// onlyASCII says that the expression names no other character, so it can search a body whose character set is unknown.
+	onlyASCII bool
 
 	// The state of the current message.
 	record     *commitlog.Record
@@ -81,6 +84,9 @@ type tally struct {
 // maxSource limits an expression, in bytes.
 const maxSource = 128 << 10
 
+// beyondASCII matches a character that is not ASCII, and the escapes for one in a text or a pattern.
+var beyondASCII = regexp.MustCompile(`[^[:ascii:]]|\\([uUpP23]|x[{89a-fA-F])`)
+
 // Compile parses and checks an expression. An error shows the place of the mistake in its further lines.
 // Times without a zone are local.
 func Compile(expr string, d *body.Decoder) (*Expr, error) {
@@ -90,8 +96,9 @@ func Compile(expr string, d *body.Decoder) (*Expr, error) {
 	if len(expr) > maxSource {
 		return nil, fmt.Errorf("the expression has more than %d bytes", maxSource)
 	}
-	e := &Expr{now: time.Now(), bodies: d.NewReader()}
-	if err := e.compile(strings.TrimPrefix(expr, "\ufeff")); err != nil {
+	expr = strings.TrimPrefix(expr, "\ufeff")
+	e := &Expr{now: time.Now(), bodies: d.NewReader(), onlyASCII: !beyondASCII.MatchString(expr)}
+	if err := e.compile(expr); err != nil {
 		return nil, err
 	}
 	return e, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 )
 
 // The limits of a workload.
@@ -76,7 +77,7 @@ func Load(file string) (*Profile, error) {
 	if file == "" {
 		return Default(), nil
 	}
-	text, err := safefile.ReadFile(file, maxFile)
+	text, err := textfile.Read(file, maxFile)
 	if err != nil {
 		return nil, fmt.Errorf("workload: %w", err)
 	}

@@ -30,7 +30,9 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"UTF-16LE": wide(binary.LittleEndian), "UTF-16BE": wide(binary.BigEndian),
 		"comments": strings.ReplaceAll(text, "\n", " # why\n\t"), "percent": strings.ReplaceAll(text, ":90", ":90%,"),
 	} {
-		p, err := parse(saved)
+		file := filepath.Join(t.TempDir(), "traffic")
+		require.NoError(t, os.WriteFile(file, []byte(saved), 0o600))
+		p, err := Load(file)
 		require.NoError(t, err, name)
 		require.Equal(t, mixed(), p, name)
 	}
@@ -49,6 +51,7 @@ func TestBadFilesAreRefused(t *testing.T) {
 		{"brust=2", `line 4: "brust": unknown key: expected rate, burst`},
 		{"topic.a.key=2", "line 4.*unknown key"},
 		{"topic.a.share=2", "line 4.*already set in line 1"},
+		{"b\x00u\x00", "line 4 has a zero byte"},
 		{"burst=0", "line 4.*from 1 to 10000"},
 		{"rate=NaN", "line 4.*expected a number"},
 		{"topic.a.keys=1,5", "line 4.*such as 1.5"},

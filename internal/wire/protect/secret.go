@@ -13,8 +13,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 )
 
 const (
@@ -28,7 +27,7 @@ const (
 var errOtherSecret = errors.New("the other side does not have this secret")
 
 func (k *Keys) loadSecret() error {
-	text, err := safefile.ReadFile(k.files.SecretFile, maxSecretFile)
+	text, err := textfile.Read(k.files.SecretFile, maxSecretFile)
 	if err != nil {
 		return err
 	}
@@ -67,8 +66,7 @@ func (k *Keys) loadSecret() error {
 }
 
 // parseSecrets returns the own secret, followed by those that are only accepted. Its errors never quote the file.
-func parseSecrets(file []byte) (secrets []string, err error) {
-	text, _ := fastjson.ToUTF8(file)
+func parseSecrets(text []byte) (secrets []string, err error) {
 	hasOwn := false
 	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
 		words := strings.FieldsFunc(line, isBlank)

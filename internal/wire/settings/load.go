@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 )
 
 // Sources names where a server's settings come from. Later fields override earlier ones.
@@ -86,11 +87,11 @@ func (t Table) read(from Sources, log *slog.Logger) ([]source, error) {
 		if file == "" {
 			continue
 		}
-		text, err := properties.ReadFile(file)
+		text, err := textfile.Read(file, properties.MaxSize)
 		if err != nil {
 			return nil, err
 		}
-		pairs, err := properties.Parse(text)
+		pairs, err := properties.Parse(string(text))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}

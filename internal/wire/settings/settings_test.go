@@ -65,8 +65,9 @@ func TestAllDefaultsOfRocketMQStartWithOneLine(t *testing.T) {
 	require.Len(t, files, 6)
 	for _, file := range files {
 		name, _, _ := strings.Cut(filepath.Base(file), "-")
-		rewritten, err := properties.ReadFile(file)
+		content, err := os.ReadFile(file)
 		require.NoError(t, err)
+		rewritten := string(content)
 		for _, text := range []string{rewritten, strings.ReplaceAll(rewritten, "#", "")} { // -p also prints unset names
 			l := load(t, name, nil, text)
 			require.NoError(t, l.err, file)

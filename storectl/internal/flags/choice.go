@@ -125,21 +125,19 @@ func (e *expression) Set(text string) error {
 	return nil
 }
 
-// Running returns the compiled selection of the running verb, or nil unless it has an expression.
+// Running returns the compiled selection of the running verb, or nil.
 func Running(a *cli.App) *selection.Selection {
 	if a.Verb != nil && a.Verb.Flag("where") != nil {
-		if e, ok := a.Verb.Flag("where").Value.(*expression); ok && *e.text != "" {
+		if e, ok := a.Verb.Flag("where").Value.(*expression); ok {
 			return e.owner.Chosen
 		}
 	}
 	return nil
 }
 
-// WarnOfSkipped reports the messages for which --where could not be computed.
+// WarnOfSkipped reports the messages for which --where or --text could not be computed.
 func WarnOfSkipped(a *cli.App) {
 	if s := Running(a); s != nil {
-		for _, warning := range s.Expr.Warnings() {
-			a.Remark("--where " + warning)
-		}
+		a.Remarks(s.SkipWarnings())
 	}
 }

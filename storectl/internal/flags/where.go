@@ -28,7 +28,7 @@ type Decoding struct {
 // AddTo adds --charset, --proto and --proto-type.
 func (d *Decoding) AddTo(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&d.Options.Charset, "charset", "", "character set of bodies that are not UTF-8, such as gbk, big5 or latin1 (default: guess GBK)")
+	f.StringVar(&d.Options.Charset, "charset", "", "character set of bodies that are not UTF-8, such as gbk, big5, euc-kr or latin1")
 	f.StringVar(&d.Options.Proto, "proto", "", "descriptor set for protobuf bodies, from protoc --include_imports --descriptor_set_out")
 	f.StringVar(&d.Options.ProtoType, "proto-type", "", "message type of the bodies in --proto, such as shop.Order")
 }

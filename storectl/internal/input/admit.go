@@ -1,7 +1,6 @@
 package input
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
+	"github.com/rocketstore/rocketstore/internal/tool/unpack"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -86,7 +86,7 @@ func Admit(a *cli.App, path string, need Need, logDirs []string) error {
 	case in.kind == absent && need != Open && !exists(path): // the verb reports that, after the mistakes in its flags
 		return nil
 	}
-	return in.refusal(path, need)
+	return in.refusal(path)
 }
 
 // isStoreWith reports whether --commitlog makes a store of a folder that has no file of one. Reading may add a log to any folder.
@@ -110,7 +110,7 @@ func isSame(one, other string) bool {
 }
 
 // refusal says what a path is, and what to do with it. It advises no change to the path.
-func (in recognised) refusal(path string, need Need) error {
+func (in recognised) refusal(path string) error {
 	const hint = "give the folder that holds commitlog"
 	switch in.kind {
 	case insideStore:
@@ -127,7 +127,8 @@ func (in recognised) refusal(path string, need Need) error {
 			"without a store, read them with: storectl cat %s --commitlog %[3]s",
 			path, strings.Join(in.places, " and "), remedy.QuoteList(in.places...), remedy.Quote(path))
 	case otherFile:
-		return fileRefusal(path, need)
+		return fmt.Errorf("%s: not a directory, and its name does not end in %s: unpack it, and %s\n"+
+			"if it is an export, make a store of it with: storectl import NEW %s", path, unpack.Endings, hint, remedy.Quote(path))
 	case store, absent, archive, otherFolder:
 	}
 	if _, err := os.Stat(path); err != nil {
@@ -137,26 +138,6 @@ func (in recognised) refusal(path string, need Need) error {
 		return fmt.Errorf("%s: %w; the folder is empty, so its disk may not be mounted", path, read.ErrNoStore)
 	}
 	return fmt.Errorf("%s is not a store directory: it has no commit log, and no other file of a store; %s", path, hint)
-}
-
-// fileRefusal names the formats that the tool cannot read as a store. A reading verb may try any other file, because old
-// archives have no mark at their start.
-func fileRefusal(path string, need Need) error {
-	head := headOf(path)
-	for _, f := range []struct{ magic, what, command string }{
-		{"7z\xbc\xaf", "a 7z archive: unpack it", "7z x %s"},
-		{"Rar!", "a RAR archive: unpack it", "unrar x %s"},
-		{"\x04\x22\x4d\x18", "compressed with lz4: unpack it", "lz4 -dc %s | tar -xf -"},
-		{`{"topic":`, "an export, not a store: make a store of it", "storectl import NEW %s"},
-	} {
-		if bytes.HasPrefix(head, []byte(f.magic)) {
-			return fmt.Errorf("%s is %s with: %s", path, f.what, fmt.Sprintf(f.command, remedy.Quote(path)))
-		}
-	}
-	if need == Read {
-		return nil
-	}
-	return fmt.Errorf("%s: not a directory: give the folder that holds commitlog", path)
 }
 
 // requireContent returns an error for a store that has neither a log nor a queue, unless opening it reports their loss.

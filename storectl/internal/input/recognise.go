@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
-	"github.com/rocketstore/rocketstore/internal/tool/tarball"
+	"github.com/rocketstore/rocketstore/internal/tool/unpack"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -86,38 +86,27 @@ func recogniseFolder(dir string) recognised {
 	return recognised{kind: otherFolder}
 }
 
-// IsArchive reports whether a path names a zip archive, or a tar archive that may be compressed.
-func IsArchive(name string) bool {
-	f := openRegular(name)
-	if f == nil {
+// IsArchive reports whether a path is a file with the name of an archive that the tool reads.
+func IsArchive(name string) bool { return unpack.IsArchive(name) && isRegular(name) }
+
+func isRegular(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular()
+}
+
+func beginsWithRecord(name string) bool {
+	if !isRegular(name) { // opening a pipe could block
 		return false
 	}
-	defer func() { _ = f.Close() }() // read-only
-	return tarball.IsArchive(f)
-}
-
-// openRegular returns nil unless it can open a regular file. Opening a pipe could block.
-func openRegular(name string) *os.File {
-	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	f, _ := os.Open(name) // the verb reports the error
-	return f
-}
-
-// headOf returns the first bytes of a regular file.
-func headOf(name string) []byte {
-	f := openRegular(name)
-	if f == nil {
-		return nil
+	f, err := os.Open(name)
+	if err != nil {
+		return false // the verb reports the error
 	}
 	defer func() { _ = f.Close() }() // read-only
 	head := make([]byte, 16)
 	n, _ := f.ReadAt(head, 0) // a shorter file has a shorter head
-	return head[:n]
+	return derive.BeginsRecord(head[:n])
 }
-
-func beginsWithRecord(name string) bool { return derive.BeginsRecord(headOf(name)) }
 
 // isSurelyStore reports whether a folder has a name that only a store uses.
 func isSurelyStore(dir string) bool {

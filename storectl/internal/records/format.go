@@ -112,6 +112,9 @@ func (p *Printer) Warn() {
 	if err := p.Undecoded(); err != nil {
 		p.app.Missing(err)
 	}
+	if p.NotUTF8 > 0 {
+		p.app.Remark(fmt.Sprintf("bodies that are not UTF-8 and are printed as bytes: %d; if they are text, name their character set with --charset", p.NotUTF8))
+	}
 	if p.sheet != nil && p.sheet.Cut > 0 {
 		p.app.Remark(fmt.Sprintf("cells that are too long for a spreadsheet and end with %q: %d (--format body and --json cut nothing)", listing.CutMark, p.sheet.Cut))
 	}

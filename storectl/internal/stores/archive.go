@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/tool/tarball"
+	"github.com/rocketstore/rocketstore/internal/tool/unpack"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -37,36 +37,34 @@ func withArchive(a *cli.App, name string, f func(fs.FS) error) (err error) {
 	if err != nil {
 		return err
 	}
-	plain := io.NewSectionReader(file, 0, info.Size())
-	if tarball.IsCompressed(file) {
-		bar := a.Progress()
-		spool, failed := tarball.Unpack(a.Verb.Context(), watched{plain, bar}, unpackLimit(a))
+	bar := a.Progress()
+	defer bar.Clear()
+	err = unpack.Open(a.Verb.Context(), name, watched{io.NewSectionReader(file, 0, info.Size()), bar}, unpackLimit(a), func(fsys fs.FS) error {
 		bar.Clear()
-		if failed != nil {
-			return unpackError(a, name, failed)
-		}
-		defer func() { err = errors.Join(err, spool.Close()) }()
-		plain = io.NewSectionReader(spool, 0, spool.Size())
+		return f(fsys)
+	})
+	if errors.Is(err, unpack.ErrLimit) {
+		return fmt.Errorf("%w: raise --%s from %d bytes, or unpack it yourself", err, limitFlag, unpackLimit(a))
 	}
-	fsys, err := read.OpenArchive(plain, plain.Size())
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	return f(fsys)
+	return err
 }
 
 // WithUnpacked calls f with a temporary directory that holds the store of an archive.
 func WithUnpacked(a *cli.App, name string, f func(dir string) error) (err error) {
 	dir, err := os.MkdirTemp("", "storectl-")
 	if err != nil {
-		return unpackError(a, name, err)
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	err = withArchive(a, name, func(fsys fs.FS) error {
-		if _, err := read.Open(fsys); err != nil {
-			return unpackError(a, name, err)
+		_, err := read.Open(fsys)
+		if err == nil {
+			err = unpack.Extract(a.Verb.Context(), fsys, dir, unpackLimit(a))
 		}
-		return unpackError(a, name, tarball.Extract(a.Verb.Context(), fsys, dir, unpackLimit(a)))
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		return nil
 	})
 	if err != nil {
 		return err
@@ -81,24 +79,14 @@ func unpackLimit(a *cli.App) int64 {
 	return defaultLimit
 }
 
-func unpackError(a *cli.App, name string, err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, tarball.ErrLimit):
-		return fmt.Errorf("%s: %w: raise --%s from %d bytes, or unpack it yourself", name, err, limitFlag, unpackLimit(a))
-	}
-	return fmt.Errorf("%s: %w", name, err)
-}
-
 // watched shows how much of a file is read.
 type watched struct {
-	file *io.SectionReader
-	bar  *cli.Progress
+	*io.SectionReader
+	bar *cli.Progress
 }
 
 func (w watched) Read(p []byte) (int, error) {
-	at, _ := w.file.Seek(0, io.SeekCurrent) // it cannot fail
-	w.bar.Update(at, w.file.Size())
-	return w.file.Read(p)
+	at, _ := w.Seek(0, io.SeekCurrent) // it cannot fail
+	w.bar.Update(at, w.Size())
+	return w.SectionReader.Read(p)
 }

@@ -63,8 +63,8 @@ It covers retries, dead letters, delayed, timed and half messages, traces, compa
 Offsets, ids and tags stay. Each changed file is replaced with a copy, so the disk needs room for one segment.
 After an interruption, run it again; it then needs no filter.
 The exit status is 1 if it names something that it cannot reach, such as a snapshot, or a place where a key or
-a quoted text of the filters stays, such as a tag, a value or another message. It is also 1 if --where could not judge
-some messages, or names a field that no message has.
+a quoted text of the filters stays, such as a tag, a value or another message. It is also 1 if --where or --text could
+not judge some messages, such as text that needs --charset, or if --where names a field that no message has.
 At the end it searches the backups that the store has recorded or --backup names. It does not change them.
 
 ` + eraseRunning + "\n" + eraseMember,
@@ -228,7 +228,7 @@ func printNotErased(a *cli.App, r *erase.Receipt) {
 		a.Labeled("next", "choose such a message in a further run; delete such a value, which \"storectl values\" lists, and let its segment expire")
 	}
 	if r.Skipped > 0 {
-		a.Labeled("skipped", `records that the expression could not judge: %d; search them with text contains "word"`, r.Skipped)
+		a.Labeled("skipped", `records that the filters could not judge: %d; search them with text contains "word", and --charset if they are not UTF-8`, r.Skipped)
 	}
 	a.Labeled("not covered", "other backups, exports, slaves, and what consumers have stored")
 }

@@ -53,8 +53,9 @@ func (e *erasing) options(dir string, d *read.Dir) erase.Options {
 	}
 	o := erase.Options{Dir: dir, Match: matcher(s), Probe: matcher(probe), Terms: erase.Terms(s.Where, texts...), Bodies: e.Decoding.Decoder}
 	o.InWords = s.Text != "" || erase.InWords(s.Where)
+	o.Unjudged = func() int64 { return s.Skipped() + probe.Skipped() }
 	if s.Expr != nil {
-		o.See, o.Unjudged = s.Expr.RecordFields, func() int64 { return s.Expr.Skipped() + probe.Expr.Skipped() }
+		o.See = s.Expr.RecordFields
 	}
 	if s.Filter.Where == nil { // as in cat, conditions on the content see only the messages inside a batch
 		o.IDs = map[string]bool{}
@@ -84,7 +85,8 @@ func (e *erasing) checkLack(p *erase.Plan) error {
 // mistake only if other messages have one that is spelled almost alike.
 func (e *erasing) reportDoubts(ctx context.Context, a *cli.App, d *read.Dir, p *erase.Plan) {
 	if p.Skipped > 0 {
-		a.Missing(fmt.Errorf("records that --where could not judge, and that stay: %d; leave out other topics with --topic, or use --text", p.Skipped))
+		a.Missing(fmt.Errorf("records that the filters could not judge, and that stay: %d; "+
+			"leave out other topics with --topic, use --text for bodies without fields, or --charset for those that are not UTF-8", p.Skipped))
 	}
 	if p.Resumed {
 		return

@@ -44,9 +44,9 @@ confirming its flush or replication. Such a message counts as sent.
 
 With --file, each line is a message, and each queue gets its lines in their order. Add --queue for
 one order of all lines. The text may have CRLF, a byte order mark, UTF-16 with such a mark, and
-blank lines at its end. Any other empty line is an error. A regular file is checked before anything
-is sent; standard input and pipes are sent as they arrive. After a failure or Ctrl-C, send names
-the line at which to continue with --from-line.
+blank lines at its end. Any other empty line is an error, and so is a zero byte. A regular file is
+checked before anything is sent; standard input and pipes are sent as they arrive. After a failure
+or Ctrl-C, send names the line at which to continue with --from-line.
 
 In a compacted topic, always send a key to the same --queue. An empty BODY deletes the key there.`,
 		Args: cobra.MaximumNArgs(1),

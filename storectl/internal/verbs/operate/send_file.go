@@ -52,20 +52,20 @@ func (s *sending) openFile(ctx context.Context, stdin io.Reader) (io.ReadCloser,
 		return nil, err
 	}
 	if info, err := f.Stat(); err == nil && (info.Mode().IsRegular() || info.IsDir()) {
-		if err := s.checkFile(ctx, f, info.Size()); err != nil {
+		if err := s.checkFile(ctx, f); err != nil {
 			return nil, errors.Join(fmt.Errorf("--file %s: %w; nothing was sent", s.file, err), f.Close())
 		}
 	}
 	return f, nil
 }
 
-func (s *sending) checkFile(ctx context.Context, f io.ReaderAt, size int64) error {
+func (s *sending) checkFile(ctx context.Context, f io.ReaderAt) error {
 	for _, err := range linefile.Read(io.NewSectionReader(f, 0, math.MaxInt64), s.fromLine) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 	}
-	return linefile.CheckForm(f, size)
+	return nil
 }
 
 // lineSender sends lines in their order. Lines that are ready together share a batch, and one batch is in flight.

@@ -15,14 +15,16 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/workdir"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
+	"github.com/rocketstore/rocketstore/internal/tool/unpack"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
 const importHelp = `Import the output of "storectl export" from FILE or standard input. It may be JSON lines, a JSON
-array or raw records, in UTF-8 or UTF-16, compressed with gzip or zstd. A message may have up to 64
-MiB. You may edit topic, queueId, tags and keys in a line; "" removes tags or keys.
+array or raw records. JSON is UTF-8, or UTF-16 with a byte order mark. A FILE whose name ends in .gz,
+.bz2 or .zst is decompressed. A message may have up to 64 MiB. You may edit topic, queueId, tags and
+keys in a line; "" removes tags or keys.
 
 Parts may be joined in any order and may overlap. import first checks and sorts the whole input in a
 temporary file of about the same size. That file is in DIR, or with --namesrv in TMPDIR.
@@ -75,21 +77,23 @@ func importVerb(a *cli.App) *cobra.Command {
 			case len(args) > dirs+1:
 				return errors.New("with --namesrv there is no DIR, only one FILE")
 			}
-			in := cmd.InOrStdin()
+			in, name := cmd.InOrStdin(), ""
 			if len(args) == dirs+1 && args[dirs] != "-" {
 				f, err := os.Open(args[dirs])
 				if err != nil {
 					return err
 				}
 				defer func() { _ = f.Close() }() // read-only
-				in = f
+				in, name = f, f.Name()
 			}
 			in, release := cli.Interruptible(cmd.Context(), in)
 			defer release()
-			var err error
-			if dirs == 0 {
+			in, err := unpack.Decompress(name, in)
+			switch {
+			case err != nil:
+			case dirs == 0:
 				err = toBrokers(cmd.Context(), a, &s, in)
-			} else {
+			default:
 				err = newStore(cmd.Context(), a, args[0], &w.Options, in)
 			}
 			if err != nil && len(args) > dirs {

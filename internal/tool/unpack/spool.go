@@ -1,4 +1,4 @@
-package tarball
+package unpack
 
 import (
 	"errors"
@@ -13,8 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Spool is a temporary file whose zeros take no space, on any file system. After the last write, goroutines may share it.
-type Spool struct {
+// spool is a temporary file whose zeros take no space, on any file system. After the last write, goroutines may share it.
+type spool struct {
 	file       *os.File
 	named      bool // Windows cannot remove an open file
 	extents    []extent
@@ -27,12 +27,12 @@ type extent struct{ at, stored, size int64 }
 
 var errNoRoom = errors.New("that would take more than half of the free space: name a larger folder in TMPDIR (TMP on Windows)")
 
-func newSpool() (*Spool, error) {
+func newSpool() (*spool, error) {
 	f, err := os.CreateTemp("", "storectl-*.tar")
 	if err != nil {
 		return nil, fmt.Errorf("%w: name a writable folder in TMPDIR (TMP on Windows)", err)
 	}
-	return &Spool{file: f, named: os.Remove(f.Name()) != nil, room: room()}, nil
+	return &spool{file: f, named: os.Remove(f.Name()) != nil, room: room()}, nil
 }
 
 // room returns the bytes that unpacking may take. A broker may need the same disk.
@@ -48,11 +48,8 @@ func room() int64 {
 
 func noRoom() error { return &fs.PathError{Op: "unpack into", Path: os.TempDir(), Err: errNoRoom} }
 
-// Size returns the length in bytes.
-func (s *Spool) Size() int64 { return s.size }
-
 // Write appends bytes.
-func (s *Spool) Write(p []byte) (int, error) {
+func (s *spool) Write(p []byte) (int, error) {
 	const minHole = 4096 // bounds the number of extents
 	n := int64(len(p))
 	if n < minHole || !sparse.AllZero(p) {
@@ -74,7 +71,7 @@ func (s *Spool) Write(p []byte) (int, error) {
 }
 
 // ReadAt implements [io.ReaderAt].
-func (s *Spool) ReadAt(p []byte, at int64) (_ int, err error) {
+func (s *spool) ReadAt(p []byte, at int64) (_ int, err error) {
 	if rest := max(0, s.size-at); int64(len(p)) > rest {
 		p, err = p[:rest], io.EOF
 	}
@@ -92,8 +89,8 @@ func (s *Spool) ReadAt(p []byte, at int64) (_ int, err error) {
 	return len(p), err
 }
 
-// Close frees the space.
-func (s *Spool) Close() error {
+// close frees the space.
+func (s *spool) close() error {
 	err := s.file.Close()
 	if s.named {
 		err = errors.Join(err, os.Remove(s.file.Name()))
