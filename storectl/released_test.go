@@ -4,39 +4,12 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/stretchr/testify/require"
-
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/released"
-	"github.com/rocketstore/rocketstore/replica"
-	"github.com/rocketstore/rocketstore/storectl/internal/metrics"
 )
-
-func TestReleasedMetricsAreStillThere(t *testing.T) {
-	t.Parallel()
-	descs := make(chan *prometheus.Desc)
-	go func() {
-		defer close(descs)
-		new(metrics.Broker).Describe(descs) // includes those of a member and of a backup
-		metrics.NameServer{}.Describe(descs)
-		metrics.Follower{Status: func() replica.Status { return replica.Status{} }}.Describe(descs)
-	}()
-	nameAndLabels := regexp.MustCompile(`fqName: "(\w+)".*variableLabels: (\{.*\})\}`) // a Desc shows them only as text
-	var today []string
-	for desc := range descs {
-		found := nameAndLabels.FindStringSubmatch(desc.String())
-		require.NotNil(t, found, desc.String())
-		today = append(today, fmt.Sprintf("%s: labels %s", found[1], found[2]))
-	}
-	slices.Sort(today)
-	released.Check(t, filepath.Join("testdata", "released", "metrics.txt"), slices.Compact(today), *update)
-}
 
 // releasedCalls lists, by golden store, commands whose exit status scripts may rely on. STORE is a fresh copy of the
 // store, URL is the backup beside it, and NEW is a path that does not exist.

@@ -46,44 +46,7 @@ func (c *Broker) Problem() string {
 	return b.Problem()
 }
 
-func brokerMetrics() figures[broker.Stats] {
-	return figures[broker.Stats]{
-		{"topics", "Topics that are configured.", gauge, func(s *broker.Stats) int64 { return int64(s.Topics) }},
-		{"groups", "Consumer groups that are configured.", gauge, func(s *broker.Stats) int64 { return int64(s.Groups) }},
-		{"producer_groups", "Producer groups that are connected.", gauge, func(s *broker.Stats) int64 { return int64(s.ProducerGroups) }},
-		{"consumer_groups", "Consumer groups that are connected.", gauge, func(s *broker.Stats) int64 { return int64(s.ConsumerGroups) }},
-		{"connections", "Open connections.", gauge, func(s *broker.Stats) int64 { return int64(s.Connections) }},
-		{"connections_accepted_total", "Accepted connections.", counter, func(s *broker.Stats) int64 { return s.Accepted }},
-		{"connections_refused_total", "Connections closed because there were too many.", counter, func(s *broker.Stats) int64 { return s.Refused }},
-		{"frame_errors_total", "Connections closed because of an invalid frame.", counter, func(s *broker.Stats) int64 { return s.FrameErrors }},
-		{"bytes_waiting", "Bytes that clients have not read yet.", gauge, func(s *broker.Stats) int64 { return s.BytesWaiting }},
-		{"messages_sent_total", "Messages stored for producers.", counter, func(s *broker.Stats) int64 { return s.Sent }},
-		{"messages_sent_bytes_total", "Body bytes of stored messages.", counter, func(s *broker.Stats) int64 { return s.SentBytes }},
-		{"sends_refused_total", "Sends that stored nothing.", counter, func(s *broker.Stats) int64 { return s.SendsRefused }},
-		{"sends", "Sends in progress.", gauge, func(s *broker.Stats) int64 { return s.Sends }},
-		{"messages_pulled_total", "Messages handed to consumers.", counter, func(s *broker.Stats) int64 { return s.Pulled }},
-		{"messages_pulled_bytes_total", "Record bytes of pulled messages.", counter, func(s *broker.Stats) int64 { return s.PulledBytes }},
-		{"pulls_held", "Pulls that wait for a message.", gauge, func(s *broker.Stats) int64 { return s.Held }},
-		{"busy_total", "Requests refused because of overload.", counter, func(s *broker.Stats) int64 { return s.Busy }},
-		{"denied_total", "Requests that the access rules refused.", counter, func(s *broker.Stats) int64 { return s.Denied }},
-		{"name_servers", "Name servers to register with.", gauge, func(s *broker.Stats) int64 { return int64(s.NameServers) }},
-		{"name_servers_registered", "Name servers that know the broker.", gauge, func(s *broker.Stats) int64 { return int64(s.Registered) }},
-		{"followers", "Connected slaves and live copies.", gauge, func(s *broker.Stats) int64 { return int64(s.Followers) }},
-		{"follower_lag_bytes", "Bytes that the slowest follower has not confirmed.", gauge, func(s *broker.Stats) int64 { return s.FollowerLag }},
-		{"log_start_offset", "Physical offset at which the commit log begins.", gauge, func(s *broker.Stats) int64 { return s.LogStart }},
-		{"log_end_offset", "Physical offset at which the commit log ends.", gauge, func(s *broker.Stats) int64 { return s.LogEnd }},
-	}
-}
-
 const brokerPrefix = "rocketstore_broker_"
-
-func brokerRefusals() *prometheus.Desc {
-	return prometheus.NewDesc(brokerPrefix+"refusals_total", "Refused requests by request code.", []string{"code"}, nil)
-}
-
-func brokerPuts() *prometheus.Desc {
-	return prometheus.NewDesc(brokerPrefix+"put_seconds", "Duration of successful sends inside the broker.", nil, nil)
-}
 
 // putBuckets returns cumulative buckets for Prometheus, up to about a minute.
 func putBuckets(s *broker.Stats) map[float64]uint64 {
@@ -97,26 +60,12 @@ func putBuckets(s *broker.Stats) map[float64]uint64 {
 	return buckets
 }
 
-// Describe implements prometheus.Collector.
-func (c *Broker) Describe(descs chan<- *prometheus.Desc) {
-	brokerMetrics().describe(descs, brokerPrefix)
-	descs <- requestsDesc(brokerPrefix)
-	descs <- brokerRefusals()
-	descs <- brokerPuts()
-	describeLags(descs)
-	for _, m := range storeMetrics(rocketstore.Stats{}) {
-		descs <- m.Desc()
-	}
-	describeMember(descs)
-	c.Backup.Describe(descs)
-}
-
-// Collect implements prometheus.Collector.
+// Collect implements [Source].
 func (c *Broker) Collect(metrics chan<- prometheus.Metric) {
 	b := c.broker.Load()
 	if m := c.member.Load(); m != nil {
 		s := m.Status()
-		collectMember(s, metrics)
+		collectMember(metrics, &s)
 		if !s.Stuck { // the broker's figures need the disk
 			b = m.Broker()
 		}
@@ -124,29 +73,49 @@ func (c *Broker) Collect(metrics chan<- prometheus.Metric) {
 	if b == nil {
 		return
 	}
-	stats := b.Stats()
-	brokerMetrics().collect(metrics, brokerPrefix, &stats, nil)
-	collectByCode(metrics, brokerRefusals(), stats.Refusals)
-	collectByCode(metrics, requestsDesc(brokerPrefix), stats.Requests)
-	metrics <- prometheus.MustNewConstHistogram(brokerPuts(), uint64(stats.Puts.Count()), stats.PutTime.Seconds(), putBuckets(&stats))
-	collectLags(b, metrics)
-	store := b.Store().Stats()
-	collectBackup(metrics, store.Backup)
-	for _, m := range storeMetrics(store) {
-		metrics <- m
-	}
+	out := sink{to: metrics, prefix: brokerPrefix}
+	collectBroker(out, new(b.Stats()))
+	collectGroups(out, b)
+	collectStore(out, new(b.Store().Stats()))
 }
 
-// storeMetrics returns what the store has yet to deliver.
-func storeMetrics(s rocketstore.Stats) []prometheus.Metric {
-	gauge := func(name, help string, value float64) prometheus.Metric {
-		return prometheus.MustNewConstMetric(prometheus.NewDesc(brokerPrefix+name, help, nil, nil), prometheus.GaugeValue, value)
-	}
-	return []prometheus.Metric{
-		gauge("timers_waiting", "Timed messages that wait.", float64(s.Timers)),
-		gauge("timer_oldest_seconds", "Age of the oldest waiting timer's record, or 0.", s.OldestTimer.Seconds()),
-		gauge("timer_lag_seconds", "How long the earliest timer is overdue, or 0.", s.TimerLag.Seconds()),
-		gauge("jobs_in_flight", "Jobs of work queues that are handed out or wait for a retry.", float64(s.Jobs)),
-		gauge("job_oldest_seconds", "How long ago the oldest job in flight was handed out, or 0.", s.OldestJob.Seconds()),
-	}
+func collectBroker(out sink, s *broker.Stats) {
+	out.gauge("topics", "Topics that are configured.", float64(s.Topics))
+	out.gauge("groups", "Consumer groups that are configured.", float64(s.Groups))
+	out.gauge("producer_groups", "Producer groups that are connected.", float64(s.ProducerGroups))
+	out.gauge("consumer_groups", "Consumer groups that are connected.", float64(s.ConsumerGroups))
+	out.gauge("connections", "Open connections.", float64(s.Connections))
+	out.counter("connections_accepted_total", "Accepted connections.", float64(s.Accepted))
+	out.counter("connections_refused_total", "Connections closed because there were too many.", float64(s.Refused))
+	out.counter("frame_errors_total", "Connections closed because of an invalid frame.", float64(s.FrameErrors))
+	out.gauge("bytes_waiting", "Bytes that clients have not read yet.", float64(s.BytesWaiting))
+	out.counter("messages_sent_total", "Messages stored for producers.", float64(s.Sent))
+	out.counter("messages_sent_bytes_total", "Body bytes of stored messages.", float64(s.SentBytes))
+	out.counter("sends_refused_total", "Sends that stored nothing.", float64(s.SendsRefused))
+	out.gauge("sends", "Sends in progress.", float64(s.Sends))
+	out.counter("messages_pulled_total", "Messages handed to consumers.", float64(s.Pulled))
+	out.counter("messages_pulled_bytes_total", "Record bytes of pulled messages.", float64(s.PulledBytes))
+	out.gauge("pulls_held", "Pulls that wait for a message.", float64(s.Held))
+	out.counter("busy_total", "Requests refused because of overload.", float64(s.Busy))
+	out.counter("denied_total", "Requests that the access rules refused.", float64(s.Denied))
+	out.gauge("name_servers", "Name servers to register with.", float64(s.NameServers))
+	out.gauge("name_servers_registered", "Name servers that know the broker.", float64(s.Registered))
+	out.gauge("followers", "Connected slaves and live copies.", float64(s.Followers))
+	out.gauge("follower_lag_bytes", "Bytes that the slowest follower has not confirmed.", float64(s.FollowerLag))
+	out.gauge("log_start_offset", "Physical offset at which the commit log begins.", float64(s.LogStart))
+	out.gauge("log_end_offset", "Physical offset at which the commit log ends.", float64(s.LogEnd))
+	out.byCode("refusals_total", "Refused requests by request code.", s.Refusals)
+	out.byCode("requests_total", requestsHelp, s.Requests)
+	puts := out.desc("put_seconds", "Duration of successful sends inside the broker.")
+	out.to <- prometheus.MustNewConstHistogram(puts, uint64(s.Puts.Count()), s.PutTime.Seconds(), putBuckets(s))
+}
+
+// collectStore sends what the store has yet to deliver and to upload.
+func collectStore(out sink, s *rocketstore.Stats) {
+	out.gauge("timers_waiting", "Timed messages that wait.", float64(s.Timers))
+	out.gauge("timer_oldest_seconds", "Age of the oldest waiting timer's record, or 0.", s.OldestTimer.Seconds())
+	out.gauge("timer_lag_seconds", "How long the earliest timer is overdue, or 0.", s.TimerLag.Seconds())
+	out.gauge("jobs_in_flight", "Jobs of work queues that are handed out or wait for a retry.", float64(s.Jobs))
+	out.gauge("job_oldest_seconds", "How long ago the oldest job in flight was handed out, or 0.", s.OldestJob.Seconds())
+	collectBackup(out.to, s.Backup)
 }

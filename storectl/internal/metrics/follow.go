@@ -14,24 +14,15 @@ func (c Follower) Problem() string {
 	return unlessServing(c.Status().State == replica.Following)
 }
 
-// Describe implements prometheus.Collector.
-func (c Follower) Describe(descs chan<- *prometheus.Desc) {
-	prometheus.DescribeByCollect(c, descs)
-}
-
-// Collect implements prometheus.Collector.
+// Collect implements [Source].
 func (c Follower) Collect(metrics chan<- prometheus.Metric) {
-	const prefix = "rocketstore_follow_"
-	export := func(name, help string, kind prometheus.ValueType, value float64) {
-		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc(prefix+name, help, nil, nil), kind, value)
-	}
+	out := sink{to: metrics, prefix: "rocketstore_follow_"}
 	s := c.Status()
-	export("synced_offset", "Physical offset up to which the copy is durable.", gauge, float64(s.Synced))
-	export("lag_bytes", "Bytes of the master's log that the copy lacks.", gauge, float64(s.MasterEnd-s.Synced))
-	export("lag_seconds", "How long the copy has lacked those bytes, or a connection.", gauge, s.Lag.Seconds())
-	export("reconnects_total", "Attempts to connect after a break.", prometheus.CounterValue, float64(s.Reconnects))
-	desc := prometheus.NewDesc(prefix+"state", "1 for the current state, 0 for the others.", []string{"state"}, nil)
+	out.gauge("synced_offset", "Physical offset up to which the copy is durable.", float64(s.Synced))
+	out.gauge("lag_bytes", "Bytes of the master's log that the copy lacks.", float64(s.MasterEnd-s.Synced))
+	out.gauge("lag_seconds", "How long the copy has lacked those bytes, or a connection.", s.Lag.Seconds())
+	out.counter("reconnects_total", "Attempts to connect after a break.", float64(s.Reconnects))
 	for _, state := range []replica.State{replica.Stopped, replica.Connecting, replica.Copying, replica.Following} {
-		metrics <- prometheus.MustNewConstMetric(desc, gauge, float64(oneIf(state == s.State)), string(state))
+		out.with("state", string(state)).gauge("state", "1 for the current state, 0 for the others.", oneIf(state == s.State))
 	}
 }

@@ -1,18 +1,27 @@
 package metrics
 
 import (
+	"flag"
+	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
+	"github.com/rocketstore/rocketstore/internal/test/released"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/replica"
+	"github.com/rocketstore/rocketstore/replicated"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -37,7 +46,7 @@ func TestMetricsSurviveAnyTextInNames(t *testing.T) {
 	c := new(Broker)
 	c.SetBroker(b)
 	registry := prometheus.NewPedanticRegistry()
-	require.NoError(t, registry.Register(c))
+	require.NoError(t, registry.Register(prometheus.CollectorFunc(c.Collect)))
 	families, err := registry.Gather()
 	require.NoError(t, err)
 	for _, f := range families {
@@ -69,7 +78,7 @@ func TestMetricsShowWhatTheStoreHasYetToDeliver(t *testing.T) {
 	now.Add(3000)
 	c, registry := new(Broker), prometheus.NewPedanticRegistry()
 	c.SetBroker(b)
-	require.NoError(t, registry.Register(c))
+	require.NoError(t, registry.Register(prometheus.CollectorFunc(c.Collect)))
 	families, err := registry.Gather()
 	require.NoError(t, err)
 	got := map[string]float64{}
@@ -83,4 +92,32 @@ func TestLabelsAreReadable(t *testing.T) {
 	for name, want := range map[string]string{"team": "team", "Käufer": "Käufer", "team\xd4": `team\xd4`, `a\b`: `a\\b`} {
 		require.Equal(t, want, label(name))
 	}
+}
+
+var update = flag.Bool("update", false, "write the list of metrics")
+
+func TestReleasedMetricsAreStillThere(t *testing.T) {
+	registry, codes := prometheus.NewPedanticRegistry(), map[int32]int64{10: 1}
+	require.NoError(t, registry.Register(prometheus.CollectorFunc(func(metrics chan<- prometheus.Metric) {
+		out := sink{to: metrics, prefix: brokerPrefix}
+		collectBroker(out, &broker.Stats{Requests: codes, Refusals: codes})
+		collectLag(out, &broker.Backlog{Group: "G", Topic: "T"})
+		collectDeadLetters(out, "G", 1)
+		collectStore(out, &rocketstore.Stats{Backup: rocketstore.BackupStats{Active: true}})
+		collectMember(metrics, &replicated.Status{Role: replicated.Leader, Peers: []replicated.Peer{{Addr: "a:1"}}})
+		collectNameServer(metrics, namesrv.Stats{Requests: codes})
+		Follower{Status: func() replica.Status { return replica.Status{} }}.Collect(metrics)
+	})))
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	var today []string
+	for _, f := range families {
+		var labels []string
+		for _, l := range f.GetMetric()[0].GetLabel() {
+			labels = append(labels, l.GetName())
+		}
+		today = append(today, fmt.Sprintf("%s: labels {%s}", f.GetName(), strings.Join(labels, ",")))
+	}
+	slices.Sort(today)
+	released.Check(t, filepath.Join("testdata", "metrics.txt"), today, *update)
 }

@@ -12,36 +12,26 @@ type NameServer struct{ Server *namesrv.Server }
 // Problem implements [Source].
 func (c NameServer) Problem() string { return unlessServing(c.Server.Ready()) }
 
-func namesrvMetrics() figures[namesrv.Stats] {
-	return figures[namesrv.Stats]{
-		{"topics", "Topics that have a route.", gauge, func(s *namesrv.Stats) int64 { return int64(s.Topics) }},
-		{"broker_names", "Broker names that are known.", gauge, func(s *namesrv.Stats) int64 { return int64(s.BrokerNames) }},
-		{"brokers", "Registered broker addresses.", gauge, func(s *namesrv.Stats) int64 { return int64(s.Brokers) }},
-		{"clusters", "Clusters that are known.", gauge, func(s *namesrv.Stats) int64 { return int64(s.Clusters) }},
-		{"connections", "Open connections.", gauge, func(s *namesrv.Stats) int64 { return int64(s.Connections) }},
-		{"connections_accepted_total", "Accepted connections.", counter, func(s *namesrv.Stats) int64 { return s.Accepted }},
-		{"connections_refused_total", "Connections closed because there were too many.", counter, func(s *namesrv.Stats) int64 { return s.Refused }},
-		{"frame_errors_total", "Connections closed because of an invalid frame.", counter, func(s *namesrv.Stats) int64 { return s.FrameErrors }},
-		{"brokers_registered_total", "New broker registrations.", counter, func(s *namesrv.Stats) int64 { return s.Registered }},
-		{"brokers_unregistered_total", "Brokers that unregistered.", counter, func(s *namesrv.Stats) int64 { return s.Unregistered }},
-		{"brokers_lost_total", "Brokers whose connection ended.", counter, func(s *namesrv.Stats) int64 { return s.Lost }},
-		{"brokers_expired_total", "Brokers that timed out.", counter, func(s *namesrv.Stats) int64 { return s.Expired }},
-		{"route_requests_total", "Route requests.", counter, func(s *namesrv.Stats) int64 { return s.Routes }},
-		{"route_misses_total", "Route requests for unknown topics.", counter, func(s *namesrv.Stats) int64 { return s.RoutesAbsent }},
-	}
-}
-
-const namesrvPrefix = "rocketstore_namesrv_"
-
-// Describe implements prometheus.Collector.
-func (c NameServer) Describe(descs chan<- *prometheus.Desc) {
-	namesrvMetrics().describe(descs, namesrvPrefix)
-	descs <- requestsDesc(namesrvPrefix)
-}
-
-// Collect implements prometheus.Collector.
+// Collect implements [Source].
 func (c NameServer) Collect(metrics chan<- prometheus.Metric) {
-	stats := c.Server.Stats()
-	namesrvMetrics().collect(metrics, namesrvPrefix, &stats, nil)
-	collectByCode(metrics, requestsDesc(namesrvPrefix), stats.Requests)
+	collectNameServer(metrics, c.Server.Stats())
+}
+
+func collectNameServer(metrics chan<- prometheus.Metric, s namesrv.Stats) {
+	out := sink{to: metrics, prefix: "rocketstore_namesrv_"}
+	out.gauge("topics", "Topics that have a route.", float64(s.Topics))
+	out.gauge("broker_names", "Broker names that are known.", float64(s.BrokerNames))
+	out.gauge("brokers", "Registered broker addresses.", float64(s.Brokers))
+	out.gauge("clusters", "Clusters that are known.", float64(s.Clusters))
+	out.gauge("connections", "Open connections.", float64(s.Connections))
+	out.counter("connections_accepted_total", "Accepted connections.", float64(s.Accepted))
+	out.counter("connections_refused_total", "Connections closed because there were too many.", float64(s.Refused))
+	out.counter("frame_errors_total", "Connections closed because of an invalid frame.", float64(s.FrameErrors))
+	out.counter("brokers_registered_total", "New broker registrations.", float64(s.Registered))
+	out.counter("brokers_unregistered_total", "Brokers that unregistered.", float64(s.Unregistered))
+	out.counter("brokers_lost_total", "Brokers whose connection ended.", float64(s.Lost))
+	out.counter("brokers_expired_total", "Brokers that timed out.", float64(s.Expired))
+	out.counter("route_requests_total", "Route requests.", float64(s.Routes))
+	out.counter("route_misses_total", "Route requests for unknown topics.", float64(s.RoutesAbsent))
+	out.byCode("requests_total", requestsHelp, s.Requests)
 }

@@ -16,7 +16,8 @@ import (
 
 // Source is a running service that can be observed.
 type Source interface {
-	prometheus.Collector
+	// Collect sends the metrics that the service has at this moment.
+	Collect(metrics chan<- prometheus.Metric)
 	// Problem returns why the service is not ready, or "".
 	Problem() string
 }
@@ -43,7 +44,7 @@ func Serve(ctx context.Context, addr string, c Source, droppedLines func() float
 		return nil, err
 	}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(c, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(prometheus.CollectorFunc(c.Collect), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "rocketstore_log_lines_dropped_total", Help: "Lines of output that were dropped because nobody read them.",
 	}, droppedLines))
