@@ -14,15 +14,17 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/bench"
+	"github.com/rocketstore/rocketstore/internal/bench/histogram"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
 
 // The names of cases are of keys and values, and none comes twice.
 func TestCasesHaveNames(t *testing.T) {
 	for _, wide := range []bool{false, true} {
 		seen := make(map[string]bool)
-		for _, c := range bench.Cases(&bench.Options{Wide: wide, Workload: "file"}) {
+		for _, c := range bench.Cases(&bench.Options{Wide: wide, Workload: workload.Default()}) {
 			require.False(t, seen[c.Name], c.Name)
 			seen[c.Name] = true
 			for _, part := range strings.Split(c.Name, "/")[1:] {
@@ -68,7 +70,7 @@ func TestCasesRun(t *testing.T) {
 func TestTimesKnowTheirPercentiles(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := rapid.SliceOfN(rapid.Int64Range(0, 1<<40), 1, 200).Draw(t, "times")
-		var whole, part bench.Times
+		var whole, part histogram.Times
 		for i, d := range all {
 			if i%3 == 0 {
 				part.Add(time.Duration(d))
@@ -86,12 +88,12 @@ func TestTimesKnowTheirPercentiles(t *testing.T) {
 			require.GreaterOrEqual(t, float64(got), float64(want)*0.96)
 		}
 	})
-	var none bench.Times
+	var none histogram.Times
 	require.Zero(t, none.At(0.5))
 }
 
 func TestTimesKnowTheShareOfLongSteps(t *testing.T) {
-	var times bench.Times
+	var times histogram.Times
 	require.Zero(t, times.Above(0))
 	for range 3000 {
 		times.Add(time.Microsecond)

@@ -84,7 +84,14 @@ func newDir(b *testing.B) string {
 
 func options(b *testing.B) *bench.Options {
 	b.Helper()
-	o := &bench.Options{SegmentSize: *segment, Wide: *wide, Quick: !wideOrNamed(), Workload: *traffic}
+	o := &bench.Options{SegmentSize: *segment, Wide: *wide, Quick: !wideOrNamed()}
+	if *traffic != "" {
+		var err error
+		o.Workload, err = workload.Load(*traffic)
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
 	o.Pages, o.Depths = numbers(b, "-bench.pages", *pages), numbers(b, "-bench.iodepth", *depths)
 	return o
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/bench"
+	"github.com/rocketstore/rocketstore/internal/bench/tune"
 )
 
 var (
@@ -38,7 +39,7 @@ func tuneRunner(b *testing.B) *bench.Runner {
 	if strings.HasSuffix(flag.Lookup("test.benchtime").Value.String(), "x") {
 		each = 10 * time.Millisecond
 	}
-	goal := bench.Goal{Sync: policy, Limit: *tuneLimit, Writers: *tuneWriters, Rate: *tuneRate}
+	goal := tune.Goal{Sync: policy, Limit: *tuneLimit, Writers: *tuneWriters, Rate: *tuneRate}
 	if *tuneConsumers >= 0 {
 		goal.Consumers = cmp.Or(*tuneConsumers, -1)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/bench"
+	"github.com/rocketstore/rocketstore/internal/bench/tune"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/style"
@@ -26,14 +27,14 @@ func TestBenchMeasuresAndAdvises(t *testing.T) {
 	require.Equal(t, cli.StatusFine, run(t.Context(), append(args, "--json"), &out, &errOut), errOut.String())
 	require.Empty(t, errOut.String())
 	results, warnings := 0, ""
-	var tuning *bench.Tuning
+	var tuning *tune.Result
 	for line := range strings.Lines(out.String()) {
 		var row struct {
 			Host    *bench.Host
 			Result  *bench.Result
 			Advice  *bench.Advice
 			Warning string
-			Tuning  *bench.Tuning
+			Tuning  *tune.Result
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &row), line)
 		require.Nil(t, tuning, "the last line")

@@ -14,19 +14,6 @@ type Advice struct {
 	Why     string `json:"why"`     // the figures behind it, and the rule by which they were judged
 }
 
-// Advise reports what the default, SyncGroup, costs on this disk, from the cases of puts into the whole store. It ignores
-// cases with too few puts, and never advises less durability. Other settings need repeated runs; see [Runner.Tune].
-func Advise(all []Result) []Advice {
-	cost := costOfWaiting(all)
-	if cost == "" {
-		return nil
-	}
-	return []Advice{{
-		Setting: "Sync", Value: "rocketstore.SyncGroup",
-		Why: "Keep the default, which loses no acknowledged put in a power cut. " + cost,
-	}}
-}
-
 // costOfWaiting returns the best rates of both policies in words, or "" if one is unknown.
 func costOfWaiting(all []Result) string {
 	best := func(policy string) (rate float64, writers string) {

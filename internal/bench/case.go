@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -25,8 +27,8 @@ type Options struct {
 	Quick bool
 	// Wide adds more body sizes and writers. It overrides Quick.
 	Wide bool
-	// Workload is the path of a workload file, as "storectl bench --save-workload" writes it. Default: built-in traffic.
-	Workload string
+	// Workload adds cases with that traffic, and the tuning uses it. Default: built-in traffic.
+	Workload *workload.Profile
 
 	long bool // the cases delete their old segments, so that a long run does not fill the disk
 }
@@ -35,13 +37,8 @@ type Options struct {
 const keptSegments = 8
 
 func (o *Options) withDefaults() Options {
-	var c Options
-	if o != nil {
-		c = *o
-	}
-	if c.SegmentSize == 0 {
-		c.SegmentSize = 64 << 20
-	}
+	c := *o
+	c.SegmentSize = cmp.Or(c.SegmentSize, 64<<20)
 	if len(c.Pages) == 0 {
 		c.Pages = []int{1, 4, 16, 64, 256}
 	}

@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// trafficCases put and get the messages of the workload file, as fast as the store allows.
+// trafficCases put and get the messages of the workload, as fast as the store allows.
 func trafficCases(o *Options) []Case {
-	if o.Workload == "" {
+	if o.Workload == nil {
 		return nil
 	}
 	var cases []Case
@@ -31,13 +32,11 @@ func trafficCases(o *Options) []Case {
 }
 
 func openTraffic(dir string, o *Options, with rocketstore.Options) (*rocketstore.Store, *workload.Profile, error) {
-	p, err := workload.Load(o.Workload)
-	if err == nil {
-		err = p.Fits(o.SegmentSize)
-	}
-	if err != nil {
+	if err := o.Workload.Fits(o.SegmentSize); err != nil {
 		return nil, nil, err
 	}
+	p := new(*o.Workload)
+	p.Topics = slices.Clone(p.Topics) // createQueues may change them
 	s, err := openStore(dir, o, with)
 	return s, p, err
 }

@@ -27,7 +27,7 @@ func (r *Report) WriteCSV(w io.Writer) error {
 		}
 		rows = append(rows, []string{
 			x.Name, number(x.End, 3, x.End > 0), number(x.Seconds, 6, true), strconv.FormatInt(x.Ops, 10), number(x.Rate, 1, true),
-			number(x.Bytes, 0, x.Bytes > 0 || x.Ops == 0), nanoseconds(x.P50), nanoseconds(x.P99), nanoseconds(x.P999), number(x.Syncs, -1, x.hasSyncs()),
+			number(x.Bytes, 0, x.Bytes > 0 || x.Ops == 0), nanoseconds(x.P50), nanoseconds(x.P99), nanoseconds(x.P999), number(x.Syncs, -1, x.SyncsCounted),
 		})
 	}
 	return csv.NewWriter(w).WriteAll(rows)

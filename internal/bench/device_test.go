@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/bench/tune"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -50,7 +50,7 @@ func TestMissingDirectIOIsRefusedByName(t *testing.T) {
 		c := Case{Name: "device/how=direct", open: onFiles(func(_ context.Context, dir folder) (*Run, error) {
 			return openDirectCase(dir, directLoad{op: "read", block: 4096}, Options{}, func(string) (*os.File, error) { return nil, cause })
 		})}
-		res, err := c.Measure(t.Context(), golden.TempDir(t), 0)
+		res, err := c.measure(t.Context(), golden.TempDir(t), timing{})
 		if !refused {
 			require.ErrorIs(t, err, cause)
 			continue
@@ -88,7 +88,7 @@ func TestASlowDiskGetsAShorterFile(t *testing.T) {
 }
 
 func TestQueuesThatTakeTooLongAreLeftOutWithANote(t *testing.T) {
-	s, p, err := openTraffic(golden.TempDir(t), &Options{SegmentSize: 1 << 20}, rocketstore.Options{Sync: rocketstore.SyncInterval})
+	s, p, err := openTraffic(golden.TempDir(t), &Options{SegmentSize: 1 << 20, Workload: workload.Default()}, rocketstore.Options{Sync: rocketstore.SyncInterval})
 	require.NoError(t, err)
 	remark, err := createQueues(t.Context(), s, p, func() bool { return false })
 	require.NoError(t, errors.Join(err, s.Abandon()))
@@ -97,13 +97,11 @@ func TestQueuesThatTakeTooLongAreLeftOutWithANote(t *testing.T) {
 }
 
 func TestStoreCasesUseTheWorkload(t *testing.T) {
-	o := &Options{SegmentSize: 1 << 20, Workload: filepath.Join(golden.TempDir(t), "workload")}
 	p := workload.Profile{Burst: 1, Topics: []workload.Topic{
 		{Name: "rare", Share: 0.00001, Queues: 2, Bodies: []workload.Size{{Bytes: 777, Share: 1}}},
 		{Name: "mine", Share: 100, Queues: 3, Bodies: []workload.Size{{Bytes: 777, Share: 1}}},
 	}}
-	require.NoError(t, p.Save(o.Workload))
-	cases := trafficCases(o)
+	cases := trafficCases(&Options{SegmentSize: 1 << 20, Workload: &p})
 	require.Len(t, cases, 4)
 	for _, c := range cases {
 		dir := golden.TempDir(t)
@@ -125,4 +123,19 @@ func TestStoreCasesUseTheWorkload(t *testing.T) {
 		got.Release()
 		require.NoError(t, s.Abandon())
 	}
+}
+
+func TestAdviceNamesTheCostOfWaitingAndKeepsTheDurability(t *testing.T) {
+	of := func(loose, synced int64) Advice {
+		r := Report{Results: []Result{
+			{Name: "store/op=put/sync=interval/body=1024/writers=1", Ops: loose, Rate: float64(loose)},
+			{Name: "store/op=put/sync=group/body=1024/writers=16", Ops: synced, Rate: float64(synced)},
+		}}
+		r.addTuning(&tune.Result{Judged: true, Policy: tune.Setting{Field: "Sync", Value: "rocketstore.SyncGroup"}})
+		require.Len(t, r.Advice, 1)
+		return r.Advice[0]
+	}
+	require.Contains(t, of(500_000, 90_000).Why, "SyncGroup took 90.0 k/s")
+	require.Equal(t, "rocketstore.SyncGroup", of(500_000, 1000).Value, "never less durability")
+	require.NotContains(t, of(4, 4).Why, "took", "too few puts")
 }

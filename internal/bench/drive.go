@@ -21,12 +21,7 @@ type timing struct {
 // defaultRamp returns the time for which a case runs before it is measured.
 func defaultRamp(length time.Duration) time.Duration { return min(length/10, 2*time.Second) }
 
-// Measure opens a case in an empty directory, runs it for a time and closes it. A ramp comes first, and is not measured.
-// It lasts a tenth of that time, and at most 2 s.
-func (c *Case) Measure(ctx context.Context, dir string, long time.Duration) (Result, error) {
-	return c.measure(ctx, dir, timing{ramp: defaultRamp(long), length: long})
-}
-
+// measure opens a case in an empty directory, runs it and closes it. The ramp comes first, and is not measured.
 func (c *Case) measure(ctx context.Context, dir string, t timing) (res Result, err error) {
 	r, err := c.Open(ctx, dir)
 	if why, ok := errors.AsType[refusal](err); ok {

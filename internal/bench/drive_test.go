@@ -37,7 +37,7 @@ func TestTheRampIsNotMeasured(t *testing.T) {
 			}
 			return ms
 		})
-		res, err := c.Measure(t.Context(), "", time.Second)
+		res, err := c.measure(t.Context(), "", timing{ramp: defaultRamp(time.Second), length: time.Second})
 		require.NoError(t, err)
 		require.EqualValues(t, 1000, res.Ops)
 		require.InEpsilon(t, ms, res.P99, 0.04)

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // canDrop reports whether files can be removed from the page cache.
@@ -15,9 +17,8 @@ const canDrop = true
 
 // dropCache removes a file from the page cache (POSIX_FADV_DONTNEED).
 func dropCache(f *os.File) error {
-	const dontNeed = 4
-	if _, _, errno := syscall.Syscall6(syscall.SYS_FADVISE64, f.Fd(), 0, 0, dontNeed, 0, 0); errno != 0 {
-		return fmt.Errorf("drop %s from the page cache: %w", f.Name(), errno)
+	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
+		return fmt.Errorf("drop %s from the page cache: %w", f.Name(), err)
 	}
 	return nil
 }

@@ -55,20 +55,6 @@ type bar struct {
 	Width float64 // of 100
 }
 
-func (b bar) Megabytes() string {
-	if b.Bytes == 0 {
-		return "-"
-	}
-	return fmt.Sprintf("%.1f", b.Bytes/1e6)
-}
-
-func (b bar) SyncsPerOp() string {
-	if !b.hasSyncs() {
-		return "-"
-	}
-	return fmt.Sprintf("%.3g", b.Syncs)
-}
-
 // length returns what the bar shows: the bytes a second, or else the operations.
 func (b bar) length() float64 {
 	if b.Bytes > 0 {

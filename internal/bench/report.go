@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/bench/tune"
+	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
 
 // Report holds the results of a run.
@@ -21,7 +22,7 @@ type Report struct {
 	// Intervals holds the figures of a long run over time, case after case. Their syncs are not counted.
 	Intervals []Result `json:"intervals,omitempty"`
 	// Tuning is nil after [Runner.Measure], or if the run ended early.
-	Tuning *Tuning `json:"tuning,omitempty"`
+	Tuning *tune.Result `json:"tuning,omitempty"`
 	// Warnings say which figures not to trust, and why.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -30,14 +31,13 @@ type Report struct {
 type Runner struct {
 	Dir  string        // on the disk to measure; it must exist
 	Each time.Duration // how long each case runs
-	Goal Goal          // what to tune for
+	Goal tune.Goal     // what to tune for
 	// Ramp is how long each case runs before it is measured; negative means not at all. Default: a tenth of Each, at most 2 s.
 	Ramp time.Duration
 	// Interval, if positive, makes [Runner.Measure] a long run, which also reports the figures of each interval.
 	Interval time.Duration
-	// Before and After are called around each case. They may be nil.
+	// Before is called before each case. It may be nil.
 	Before func(c *Case)
-	After  func(r *Result)
 	// Progress is called before each run of the tuning, and after each interval. It may be nil.
 	Progress func(what string)
 }
@@ -71,15 +71,16 @@ func (r *Runner) newReport(o *Options) *Report {
 func (r *Runner) run(ctx context.Context, o *Options, cases []Case) (*Report, error) {
 	opts := o.withDefaults()
 	rep := r.newReport(&opts)
-	config, err := r.config(&opts)
+	if err := r.Goal.Check(); err != nil {
+		return rep, err
+	}
+	err := r.measure(ctx, rep, cases, 0, !opts.Quick)
 	if err != nil {
 		return rep, err
 	}
-	err = r.measure(ctx, rep, cases, 0, !opts.Quick)
-	if err != nil {
-		return rep, err
-	}
-	tuning, err := tune.Run(ctx, config)
+	tuning, err := tune.Run(ctx, tune.Config{
+		Goal: r.Goal, Dir: r.Dir, Profile: cmp.Or(opts.Workload, workload.Default()), SegmentSize: opts.SegmentSize, Unit: r.Each, Progress: r.Progress,
+	})
 	if err == nil {
 		rep.addTuning(tuning)
 	}
@@ -115,9 +116,6 @@ func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, interva
 			return err
 		}
 		rep.Results = append(rep.Results, res)
-		if r.After != nil {
-			r.After(&res)
-		}
 	}
 	return nil
 }

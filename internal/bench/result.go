@@ -3,6 +3,7 @@ package bench
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/bench/histogram"
@@ -39,7 +40,7 @@ const stall = 200 * time.Microsecond
 func (r Result) MarshalJSON() ([]byte, error) {
 	type plain Result
 	var syncs *float64
-	if r.hasSyncs() {
+	if r.SyncsCounted {
 		syncs = &r.Syncs
 	}
 	return json.Marshal(struct {
@@ -51,8 +52,21 @@ func (r Result) MarshalJSON() ([]byte, error) {
 	}{plain(r), histogram.Nullable(r.P50), histogram.Nullable(r.P99), histogram.Nullable(r.P999), syncs})
 }
 
-// hasSyncs also accepts a result that was saved by a release without SyncsCounted.
-func (r Result) hasSyncs() bool { return r.SyncsCounted || r.Syncs > 0 }
+// Megabytes formats the byte rate, or returns a dash if it makes no sense.
+func (r Result) Megabytes() string {
+	if r.Bytes == 0 && r.Ops > 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f", r.Bytes/1e6)
+}
+
+// SyncsPerOp formats the syncs, or returns a dash if they were not counted.
+func (r Result) SyncsPerOp() string {
+	if !r.SyncsCounted {
+		return "-"
+	}
+	return fmt.Sprintf("%.3g", r.Syncs)
+}
 
 // result returns the figures of the steps that ended within a time.
 func (c *Case) result(r *Run, steps *histogram.Times, took time.Duration) Result {

@@ -2,20 +2,17 @@ package bench
 
 import (
 	"context"
+	"math/rand/v2"
 	"strconv"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Workload creates the messages of a benchmark. They are always the same, so that stores filled with them can be compared.
-// The zero value has the defaults.
+// Workload creates the messages of a benchmark, for four queues of the topic "Bench" in turn. They are always the same, so that
+// stores filled with them can be compared.
 type Workload struct {
-	Topic  string // default "Bench"
-	Queues int32  // used in turn; default 4
-	Body   int    // bytes
-	NoKeys bool   // without KEYS, so that the index has nothing to do
-	Keys   int64  // number of different keys; default: one for each message
+	Body int // bytes
 
 	body []byte // shared by all messages
 }
@@ -25,41 +22,17 @@ func (w *Workload) Message(n int64) *message.Message {
 	if len(w.body) != w.Body {
 		w.body = w.BodyOf()
 	}
-	m := &message.Message{Topic: w.topic(), Body: w.body, QueueID: int32(n % int64(max(w.Queues, 1)))}
-	if w.Queues == 0 {
-		m.QueueID = int32(n % 4)
-	}
-	more := ""
-	if !w.NoKeys {
-		more = message.PropertyKeys + "\x01" + w.Key(n) + "\x02"
-	}
-	m.Properties = message.Properties(more + message.PropertyTags + "\x01tag\x02")
-	return m
-}
-
-func (w *Workload) topic() string {
-	if w.Topic == "" {
-		return "Bench"
-	}
-	return w.Topic
+	properties := message.PropertyKeys + "\x01" + w.Key(n) + "\x02" + message.PropertyTags + "\x01tag\x02"
+	return &message.Message{Topic: "Bench", QueueID: int32(n % 4), Body: w.body, Properties: message.Properties(properties)}
 }
 
 // Key returns the key of message number n.
-func (w *Workload) Key(n int64) string {
-	if w.Keys > 0 {
-		n %= w.Keys
-	}
-	return "k" + strconv.FormatInt(n, 10)
-}
+func (w *Workload) Key(n int64) string { return "k" + strconv.FormatInt(n, 10) }
 
 // BodyOf returns the body of all messages: bytes that do not compress, the same each time.
 func (w *Workload) BodyOf() []byte {
 	b := make([]byte, w.Body)
-	state := uint64(7)
-	for i := range b {
-		state = state*6364136223846793005 + 1442695040888963407
-		b[i] = byte(state >> 56)
-	}
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
 	return b
 }
 

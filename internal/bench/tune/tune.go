@@ -16,13 +16,19 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
 
-// Goal is the question to answer. bench.Goal describes the fields.
+// Goal is what settings are tuned for. The zero value asks how many messages a second the disk takes with p99 under 5 ms,
+// while two consumers catch up. Each put waits for the disk.
 type Goal struct {
-	Sync      rocketstore.SyncPolicy `json:"-"`
-	Limit     time.Duration          `json:"limit"`
-	Consumers int                    `json:"consumers"`
-	Writers   int                    `json:"writers"`
-	Rate      float64                `json:"givenRate,omitempty"`
+	// Sync is the durability that you need. Advice never changes it. Default rocketstore.SyncGroup.
+	Sync rocketstore.SyncPolicy `json:"-"`
+	// Limit bounds the 99th percentile of a put's latency, counted from when it was due. Default 5 ms, at most 1 s.
+	Limit time.Duration `json:"limit"`
+	// Consumers read old messages from the disk meanwhile; negative means none. Default: the workload's lagging groups, or 2.
+	Consumers int `json:"consumers"`
+	// Writers is how many puts may be under way. Default 64, or 1 under SyncInterval.
+	Writers int `json:"writers"`
+	// Rate is the only rate to measure, in messages a second. Default: search for the highest.
+	Rate float64 `json:"givenRate,omitempty"`
 }
 
 const (

@@ -3,10 +3,10 @@ package body
 import (
 	"cmp"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -112,7 +112,7 @@ func (w *wireWriter) writeValue(f wireField, depth int) {
 			return
 		}
 		if readable {
-			w.writeString(f.value)
+			w.out, _ = jsontext.AppendQuote(w.out, f.value) // it is valid UTF-8
 		} else {
 			w.out = append(base64.StdEncoding.AppendEncode(append(w.out, '"'), f.value), '"')
 		}
@@ -126,17 +126,4 @@ func (w *wireWriter) writeFixed(n uint64, f float64, bits int) {
 	} else {
 		w.out = strconv.AppendUint(w.out, n, 10)
 	}
-}
-
-// writeString quotes readable text.
-func (w *wireWriter) writeString(b []byte) {
-	w.out = append(w.out, '"')
-	for _, c := range b {
-		if i := strings.IndexByte("\"\\\t\n\r", c); i >= 0 {
-			w.out = append(w.out, '\\', `"\tnr`[i])
-		} else {
-			w.out = append(w.out, c)
-		}
-	}
-	w.out = append(w.out, '"')
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 
@@ -26,7 +27,7 @@ func (r readFS) Open(name string) (fs.File, error) {
 	if err == nil {
 		size, err := f.Size()
 		if err == nil {
-			return &readFile{File: f, info: fileinfo.File(path.Base(name), size)}, nil
+			return &readFile{File: f, Reader: io.NewSectionReader(f, 0, math.MaxInt64), info: fileinfo.File(path.Base(name), size)}, nil
 		}
 		err = errors.Join(err, f.Close())
 		if _, listed := r.ReadDir(name); listed != nil {
@@ -38,9 +39,6 @@ func (r readFS) Open(name string) (fs.File, error) {
 	}
 	return folder{path.Base(name)}, nil
 }
-
-// ReadDir implements fs.ReadDirFS.
-func (r readFS) ReadDir(name string) ([]fs.DirEntry, error) { return r.FS.ReadDir(name) }
 
 // Stat implements fs.StatFS. It follows symbolic links.
 func (r readFS) Stat(name string) (fs.FileInfo, error) {
@@ -66,22 +64,12 @@ func (r readFS) Stat(name string) (fs.FileInfo, error) {
 // readFile is an open file.
 type readFile struct {
 	mappedfile.File
+	io.Reader
 	info fs.FileInfo
-	pos  int64
 }
 
 // Stat implements fs.File.
 func (f *readFile) Stat() (fs.FileInfo, error) { return f.info, nil }
-
-// Read implements fs.File.
-func (f *readFile) Read(b []byte) (int, error) {
-	n, err := f.ReadAt(b, f.pos)
-	f.pos += int64(n)
-	if n > 0 && errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return n, err
-}
 
 // folder is an open directory; its entries come from readFS.
 type folder struct{ name string }

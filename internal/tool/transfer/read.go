@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 const bufferSize = 64 << 10
@@ -55,18 +56,10 @@ func chooseDecoder(r *bufio.Reader, state func([]byte) error) (func() (Record, e
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	if startsRecord(head) {
+	if derive.BeginsRecord(head) {
 		return (&rawReader{r: r}).next, nil
 	}
 	return newJSONReader(r, state).next, nil
-}
-
-func startsRecord(b []byte) bool {
-	if len(b) < commitlog.BlankSize {
-		return false
-	}
-	magic := binary.BigEndian.Uint32(b[4:])
-	return magic == commitlog.MagicV1 || magic == commitlog.MagicV2
 }
 
 // rawReader reads records that follow each other without a separator.
@@ -82,7 +75,7 @@ func (x *rawReader) next() (Record, error) {
 		return Record{}, errTruncated
 	case err != nil:
 		return Record{}, err
-	case !startsRecord(head):
+	case !derive.BeginsRecord(head):
 		return Record{}, fmt.Errorf("%w: %x", commitlog.ErrMagic, head[4:])
 	}
 	size := binary.BigEndian.Uint32(head)

@@ -42,7 +42,8 @@ type Sender struct {
 	unsafe  atomic.Int64     // those stored without a confirmed flush or replication
 
 	transactions openTransactions
-	restarted    int64 // delays
+	restarted    int64           // delays
+	timed        map[string]bool // by topic: whether its brokers have timers
 
 	mu     sync.Mutex // guards failed and the calls of Warn and Remark
 	failed int64
@@ -59,9 +60,9 @@ type SendTotals struct {
 
 // Run sends the records that the cursor lacks. The totals are valid after an error too.
 func (s *Sender) Run(ctx context.Context, records iter.Seq2[*Record, error]) (SendTotals, error) {
-	s.began, s.skipped = time.Now(), make(map[string]int64)
+	s.began, s.skipped, s.timed = time.Now(), map[string]int64{}, map[string]bool{}
 	s.pipe = &pipeline.Sender{Producer: s.Producer, Select: s.Route.Select, Pace: s.pace, Repeats: s.remark}
-	s.transactions = openTransactions{halves: halves.NewSet(), prepared: map[int64]bool{}}
+	s.transactions = openTransactions{halves: halves.NewSet(), prepared: preparedSet{}}
 	s.Cursor.resume()
 	err := s.sendChunks(ctx, records)
 	for _, why := range [...]string{ofValues, ofBatch, ofTimer, ofUnknown} {

@@ -19,15 +19,21 @@ import (
 
 // keepWait makes a waiting message arrive at its time, and never earlier. A delayed one becomes a timer where the brokers have
 // timers, and else begins its delay again. It returns false for a timer that the brokers would deliver at once.
-func (s *Sender) keepWait(ctx context.Context, r *Record, m *message.Message) (ok bool, _ error) {
+func (s *Sender) keepWait(ctx context.Context, r *Record, m *message.Message) (ok bool, err error) {
 	due, level := r.waitsUntil()
 	restarts := level != "" && s.RestartDelays
 	if !restarts && due <= time.Now().UnixMilli() {
 		return true, nil
 	}
-	timed, err := s.haveTimers(ctx, m.Topic)
+	timed, known := s.timed[m.Topic]
+	if !known {
+		timed, err = s.haveTimers(ctx, m.Topic)
+		if err != nil {
+			return true, err
+		}
+		s.timed[m.Topic] = timed
+	}
 	switch {
-	case err != nil:
 	case timed && !restarts:
 		m.Properties, err = m.Properties.Set(message.PropertyTimerDeliverMillis, strconv.FormatInt(due, 10))
 	case level != "":
@@ -83,20 +89,13 @@ func (s *Sender) haveTimers(ctx context.Context, topic string) (bool, error) {
 type openTransactions struct {
 	halves   *halves.Set
 	foreign  halves.Foreign
-	prepared map[int64]bool // of 3.1, by physical offset
+	prepared preparedSet
 }
 
 func (t *openTransactions) add(r *commitlog.Record) {
 	t.halves.Fold(r, halves.Progress{}, 0)
 	t.foreign.Fold(r)
-	switch r.SysFlag.Transaction() {
-	case message.FlagPrepared:
-		if !names.HasRealTopic(r.Topic) {
-			t.prepared[r.PhysicalOffset] = true
-		}
-	case message.FlagCommit, message.FlagRollback:
-		delete(t.prepared, r.PreparedTransactionOffset)
-	}
+	t.prepared.fold(r)
 }
 
 func (t *openTransactions) count() int64 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -33,9 +34,23 @@ const (
 	TxNoGroup   = "left out: no producer group"
 )
 
+// preparedSet holds the physical offsets of the prepared messages of 3.1 that have no outcome yet.
+type preparedSet map[int64]bool
+
+func (open preparedSet) fold(r *commitlog.Record) {
+	switch r.SysFlag.Transaction() {
+	case message.FlagPrepared:
+		if !names.HasRealTopic(r.Topic) {
+			open[r.PhysicalOffset] = true
+		}
+	case message.FlagCommit, message.FlagRollback:
+		delete(open, r.PreparedTransactionOffset)
+	}
+}
+
 // OpenTransactions returns the physical offsets of the unresolved prepared messages, in log order.
 func OpenTransactions(ctx context.Context, s *rocketstore.Store) ([]int64, error) {
-	open := make(map[int64]struct{})
+	open := preparedSet{}
 	start, _ := s.Bounds()
 	n := 0
 	for r, err := range (*assembly.Store)(s).Records(start) {
@@ -46,12 +61,7 @@ func OpenTransactions(ctx context.Context, s *rocketstore.Store) ([]int64, error
 		if n%4096 == 0 && ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		switch r.SysFlag.Transaction() {
-		case message.FlagPrepared:
-			open[r.PhysicalOffset] = struct{}{}
-		case message.FlagCommit, message.FlagRollback:
-			delete(open, r.PreparedTransactionOffset)
-		}
+		open.fold(r)
 	}
 	return slices.Sorted(maps.Keys(open)), nil
 }

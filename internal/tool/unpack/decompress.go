@@ -41,7 +41,8 @@ func formatOf(name string) format {
 func Decompress(name string, packed io.Reader) (io.Reader, error) {
 	z := decompressor{format: formatOf(name)}
 	var err error
-	switch buffered := bufio.NewReaderSize(packed, 64<<10); z.format {
+	buffered := bufio.NewReaderSize(packed, 64<<10)
+	switch z.format {
 	case asGzip:
 		z.from, err = gzip.NewReader(buffered)
 	case asBzip2:

@@ -1,13 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 )
 
@@ -27,28 +27,15 @@ func NewLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	return nil, fmt.Errorf("--log-format %q is not text or json", format)
 }
 
-// Announce prints the listening addresses, which the system may have chosen.
-func Announce(a *App, what, addr, metrics string) error {
-	return AnnounceWithGRPC(a, what, addr, metrics, "")
-}
-
-// AnnounceWithGRPC is [Announce] for a server that may have a gRPC port.
-func AnnounceWithGRPC(a *App, what, addr, metrics, grpc string) error {
+// Announce prints the listening addresses, which the system may have chosen. Their keys are those of the line in JSON.
+func Announce(a *App, addrs map[string]string) error {
 	if a.JSON {
-		line := map[string]string{strings.ReplaceAll(what, "name server", "namesrv"): addr, "http": metrics}
-		if grpc != "" {
-			line["grpc"] = grpc
-		}
-		if err := a.Line(line); err != nil {
-			return err
-		}
-	} else {
-		fmt.Fprintln(a.Out, what, "on", addr)
-		if metrics != "" {
-			fmt.Fprintln(a.Out, "metrics and health on", metrics)
-		}
-		if grpc != "" {
-			fmt.Fprintln(a.Out, "gRPC on", grpc)
+		return JoinOnce(a.Line(addrs), a.Out.Flush())
+	}
+	inWords := map[string]string{"namesrv": "name server", "http": "metrics and health", "grpc": "gRPC"}
+	for _, key := range []string{"namesrv", "broker", "master", "backup", "http", "grpc"} {
+		if addrs[key] != "" {
+			fmt.Fprintln(a.Out, cmp.Or(inWords[key], key), "on", addrs[key])
 		}
 	}
 	return a.Out.Flush()

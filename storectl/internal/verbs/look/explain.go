@@ -1,7 +1,6 @@
 package look
 
 import (
-	"encoding/hex"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -97,18 +96,9 @@ func hexLines(a *cli.App, x *explain.Explanation, offset int64, b []byte, name, 
 		if at > 0 && value != "" {
 			text = ""
 		}
-		fmt.Fprintf(a.Out, "%s %10d  %-*s  %-30s %s\n", mark, here, 3*bytesPerLine-1, spaced(line), cli.Printable(name), cli.Printable(text))
+		fmt.Fprintf(a.Out, "%s %10d  % -*x  %-30s %s\n", mark, here, 3*bytesPerLine-1, line, cli.Printable(name), cli.Printable(text))
 		name = ""
 	}
-}
-
-// spaced returns b in hex, with spaces between the bytes.
-func spaced(b []byte) string {
-	words := make([]string, len(b))
-	for i := range b {
-		words[i] = hex.EncodeToString(b[i : i+1])
-	}
-	return strings.Join(words, " ")
 }
 
 // ascii returns b with a dot for each character that is not printable ASCII.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -101,7 +100,7 @@ func indexHeader(a *cli.App, x *indexfile.File) error {
 			a.Trouble(err)
 			break
 		}
-		_, _ = a.Out.WriteString(comma + "[" + itoa(int64(v.Slot)) + "," + itoa(int64(v.Newest)) + "]")
+		fmt.Fprintf(a.Out, "%s[%d,%d]", comma, v.Slot, v.Newest)
 		comma = ","
 	}
 	_, err = a.Out.WriteString("]}\n")
@@ -123,5 +122,3 @@ func indexHeading(a *cli.App, x *indexfile.File) error {
 		x.SlotCount, used, x.Shape.Slots)
 	return err
 }
-
-func itoa(n int64) string { return strconv.FormatInt(n, 10) }

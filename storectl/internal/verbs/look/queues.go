@@ -3,6 +3,7 @@ package look
 import (
 	"context"
 	"encoding/hex"
+	"fmt"
 	"iter"
 	"math"
 
@@ -126,11 +127,11 @@ func describeUnit(u *read.QueueUnit, removed bool) string {
 	case removed:
 		return "removed"
 	case u.Batch != nil:
-		return "base " + itoa(u.Batch.BaseOffset) + ", " + itoa(int64(u.Batch.BatchSize)) + " messages, stored " + cli.Clock(u.Batch.StoreTime)
+		return fmt.Sprintf("base %d, %d messages, stored %s", u.Batch.BaseOffset, u.Batch.BatchSize, cli.Clock(u.Batch.StoreTime))
 	case u.IsFiller():
 		return "filler"
 	case consumequeue.IsExtAddress(u.TagsCode):
-		return "ext " + itoa(consumequeue.ExtOffset(u.TagsCode))
+		return fmt.Sprint("ext ", consumequeue.ExtOffset(u.TagsCode))
 	case u.TagsCode > math.MaxInt32:
 		return "due " + cli.Clock(u.TagsCode)
 	}

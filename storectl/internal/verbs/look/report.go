@@ -48,7 +48,7 @@ no message bodies. The exit status is the same as for check.`,
 }
 
 // writePage writes a page to a file.
-func writePage(a *cli.App, to string, data *overview.Data) (err error) {
+func writePage(a *cli.App, to string, data *overview.Data) error {
 	if to == "-" {
 		return overview.Write(a.Out, data)
 	}
@@ -56,10 +56,6 @@ func writePage(a *cli.App, to string, data *overview.Data) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
 	w := bufio.NewWriter(f)
-	if err := overview.Write(w, data); err != nil {
-		return err
-	}
-	return w.Flush()
+	return errors.Join(cli.JoinOnce(overview.Write(w, data), w.Flush()), f.Close())
 }

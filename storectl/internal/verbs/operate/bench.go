@@ -16,19 +16,21 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/bench"
+	"github.com/rocketstore/rocketstore/internal/bench/tune"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
 type benchFlags struct {
 	caseFlags
+	trafficFlags
 	all      bool
 	options  bench.Options
 	each     time.Duration
 	html     string
 	csv      string
 	quiet    bool
-	goal     bench.Goal
+	goal     tune.Goal
 	sync     string
 	tuneOnly bool
 }
@@ -63,7 +65,18 @@ With --json the lines are {"host":{…}}, {"interval":{…}}, {"result":{…}}, 
 			return cobra.ExactArgs(1)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.readGoal(cmd.Flags().Changed("consumers")); err != nil {
+			given := cmd.Flags().Changed
+			if err := cmp.Or(checkCombination(given), f.checkLists(), f.readTimes(given), f.readGoal(given("consumers"))); err != nil {
+				return err
+			}
+			f.options.Quick = !f.all
+			if f.list {
+				return listCases(a, &f)
+			}
+			if err := f.checkTraffic(cmd, args[0]); err != nil {
+				return err
+			}
+			if err := f.chooseWorkload(cmd.Context(), a); err != nil || f.save != "" {
 				return err
 			}
 			return runBench(cmd.Context(), a, args[0], &f)
@@ -83,7 +96,9 @@ With --json the lines are {"host":{…}}, {"interval":{…}}, {"result":{…}}, 
 	cmd.Flags().Float64Var(&f.goal.Rate, "rate", 0, "measure this many messages a second instead of searching")
 	cmd.Flags().BoolVar(&f.tuneOnly, "tune-only", false, "skip the basic cases")
 	cmd.Flags().StringVar(&f.csv, "csv", "", "write a row for each case, or with --for for each interval, to this file")
-	return withCases(a, withWorkload(a, cmd, &f.options), &f)
+	f.addCaseFlags(cmd)
+	f.addTrafficFlags(cmd)
+	return cmd
 }
 
 func (f *benchFlags) readGoal(consumersGiven bool) error {

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/internal/bench"
+	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -26,29 +26,13 @@ const (
 	mostIntervals    = 100_000
 )
 
-// withCases adds the flags of the cases to the bench command, and checks them before anything else runs.
-func withCases(a *cli.App, cmd *cobra.Command, f *benchFlags) *cobra.Command {
+func (f *benchFlags) addCaseFlags(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.cases, "case", nil, "run only the cases whose names match this regular expression; may be repeated")
 	cmd.Flags().BoolVar(&f.list, "list", false, "print the names of the cases that would run, and measure nothing; needs no DIR")
 	cmd.Flags().IntSliceVar(&f.options.Depths, "iodepth", nil, "requests that the cases device/how=aio keep in flight (default 32)")
 	cmd.Flags().DurationVar(&f.ramp, "ramp", 0, "how long each case runs before it is measured (default: a tenth of its time, at most 2s)")
 	cmd.Flags().DurationVar(&f.length, "for", 0, "run each --case this long, with figures over time; without --case, direct writes of 1 MiB")
 	cmd.Flags().DurationVar(&f.interval, "interval", 0, "time between the figures of --for (default 1s, adjusted to give 10 to 600 figures)")
-	measure := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		given := cmd.Flags().Changed
-		if err := cmp.Or(checkCombination(given), f.checkLists(), f.readTimes(given)); err != nil {
-			return err
-		}
-		f.options.Quick = !f.all
-		if !f.list {
-			return measure(cmd, args)
-		}
-		// Only the presence of a workload matters for the names.
-		f.options.Workload = cmp.Or(f.options.Workload, cmd.Flag("like").Value.String())
-		return listCases(a, &f.options, f.cases)
-	}
-	return cmd
 }
 
 // checkCombination refuses flags that would have no effect.
@@ -128,8 +112,11 @@ func defaultInterval(length time.Duration) time.Duration {
 	return time.Duration((int64(length)-1)/int64(tenMinutes)+1) * time.Second
 }
 
-func listCases(a *cli.App, o *bench.Options, patterns []string) error {
-	cases, err := bench.Select(o, patterns...)
+func listCases(a *cli.App, f *benchFlags) error {
+	if f.like != "" || f.file != "" {
+		f.options.Workload = workload.Default() // only its presence matters for the names
+	}
+	cases, err := bench.Select(&f.options, f.cases...)
 	for i := 0; i < len(cases) && err == nil; i++ {
 		if a.JSON {
 			err = a.Line(map[string]string{"case": cases[i].Name})

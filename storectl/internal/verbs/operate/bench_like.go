@@ -10,8 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/bench"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -21,31 +19,18 @@ import (
 
 // trafficFlags choose the traffic of a benchmark.
 type trafficFlags struct {
-	like, save string
-	reading    stores.Reading
-	options    *bench.Options
+	like, file, save string
+	reading          stores.Reading
 }
 
-// withWorkload adds the workload flags to the bench command, and prepares o.Workload before the command runs.
-func withWorkload(a *cli.App, cmd *cobra.Command, o *bench.Options) *cobra.Command {
-	f, measure := &trafficFlags{options: o}, cmd.RunE
+func (f *trafficFlags) addTrafficFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.like, "like", "", "imitate the traffic of this store; it is only read, and no content is taken")
-	cmd.Flags().StringVar(&o.Workload, "workload", "", "take the traffic from this workload file")
+	cmd.Flags().StringVar(&f.file, "workload", "", "take the traffic from this workload file")
 	cmd.Flags().StringVar(&f.save, "save-workload", "", "write the workload to this new file for editing, and measure nothing")
 	cmd.Flags().StringSliceVar(&f.reading.LogDirs, "commitlog", nil, "commit log directories outside the store of --like, separated by commas")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := f.validate(cmd, args[0]); err != nil {
-			return err
-		}
-		if f.like == "" && f.save == "" && o.Workload == "" {
-			return measure(cmd, args)
-		}
-		return runWorkload(cmd.Context(), a, f, args[0], func() error { return measure(cmd, args) })
-	}
-	return cmd
 }
 
-func (f *trafficFlags) validate(cmd *cobra.Command, dir string) error {
+func (f *trafficFlags) checkTraffic(cmd *cobra.Command, dir string) error {
 	for _, name := range []string{"like", "workload", "save-workload"} {
 		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
 			return fmt.Errorf("--%s is empty: give a path", name)
@@ -55,7 +40,7 @@ func (f *trafficFlags) validate(cmd *cobra.Command, dir string) error {
 	switch _, err := os.Lstat(f.save); {
 	case err == nil:
 		return fmt.Errorf("--save-workload: %s exists: remove it or choose another name", f.save)
-	case f.like != "" && f.options.Workload != "":
+	case f.like != "" && f.file != "":
 		return errors.New("--like and --workload both describe the traffic: give only one")
 	case f.like == "" && len(f.reading.LogDirs) > 0:
 		return errors.New("--commitlog names the log of the store to imitate: add --like STORE")
@@ -80,9 +65,12 @@ func liesIn(dir, root string) bool {
 	return resume.IsBelow(paths[1], paths[0])
 }
 
-// runWorkload saves the workload, or measures with it.
-func runWorkload(ctx context.Context, a *cli.App, f *trafficFlags, dir string, measure func() error) (err error) {
-	p, notes, err := readWorkload(ctx, a, f)
+// chooseWorkload reads the workload that the flags name, if any. It saves it, or gives it to the cases.
+func (f *benchFlags) chooseWorkload(ctx context.Context, a *cli.App) error {
+	if f.like == "" && f.file == "" && f.save == "" {
+		return nil
+	}
+	p, notes, err := readWorkload(ctx, a, &f.trafficFlags)
 	if err != nil {
 		return err
 	}
@@ -96,25 +84,13 @@ func runWorkload(ctx context.Context, a *cli.App, f *trafficFlags, dir string, m
 	if f.save != "" {
 		return p.Save(f.save)
 	}
-	if err := errors.Join(p.Fits(f.options.SegmentSize), stores.CheckUnused(a, dir, &rocketstore.Options{})); err != nil {
-		return err
-	}
-	// The cases read a copy, because the user's file may be a pipe or may be edited during the run.
-	scratch, err := os.MkdirTemp(dir, "storectl-bench-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-	f.options.Workload = filepath.Join(scratch, "workload")
-	if err := p.Save(f.options.Workload); err != nil {
-		return err
-	}
-	return measure()
+	f.options.Workload = p
+	return p.Fits(f.options.SegmentSize)
 }
 
 func readWorkload(ctx context.Context, a *cli.App, f *trafficFlags) (p *workload.Profile, notes []string, err error) {
 	if f.like == "" {
-		p, err = workload.Load(f.options.Workload)
+		p, err = workload.Load(f.file)
 		return p, nil, err
 	}
 	err = stores.WithDir(a, &f.reading, f.like, func(d *read.Dir) (err error) {

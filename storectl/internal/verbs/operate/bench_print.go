@@ -35,8 +35,8 @@ func benchReport(a *cli.App, r *bench.Report) error {
 		if x.Refused != "" && !a.JSON {
 			continue // a warning names it
 		}
-		err := t.Row(map[string]any{"result": x}, x.Name, fmt.Sprintf("%.0f", x.Rate), megabytes(x),
-			percentile(x.P50), percentile(x.P99), percentile(x.P999), syncsPerOp(x))
+		err := t.Row(map[string]any{"result": x}, x.Name, fmt.Sprintf("%.0f", x.Rate), x.Megabytes(),
+			percentile(x.P50), percentile(x.P99), percentile(x.P999), x.SyncsPerOp())
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func printIntervals(a *cli.App, intervals []bench.Result) error {
 				fmt.Fprintf(a.Out, "Intervals of %s\n", x.Name)
 			}
 		}
-		err := t.Row(map[string]any{"interval": x}, fmt.Sprintf("%.2f", x.End), megabytes(x), fmt.Sprintf("%.0f", x.Rate),
+		err := t.Row(map[string]any{"interval": x}, fmt.Sprintf("%.2f", x.End), x.Megabytes(), fmt.Sprintf("%.0f", x.Rate),
 			bar(x.Rate, fastest[x.Name]), percentile(x.P50), percentile(x.P99), bar(float64(x.P99), slowest[x.Name]))
 		if err != nil {
 			return err
@@ -98,20 +98,6 @@ func percentile(d time.Duration) string {
 		return d.Round(time.Microsecond).String()
 	}
 	return d.String()
-}
-
-func megabytes(x bench.Result) string {
-	if x.Bytes == 0 && x.Ops > 0 {
-		return "-"
-	}
-	return fmt.Sprintf("%.1f", x.Bytes/1e6)
-}
-
-func syncsPerOp(x bench.Result) string {
-	if !x.SyncsCounted {
-		return "-"
-	}
-	return fmt.Sprintf("%.3g", x.Syncs)
 }
 
 // saveReport does nothing if the name is empty.

@@ -219,7 +219,11 @@ func serveBroker(ctx context.Context, a *cli.App, o *broker.Options, f *brokerFl
 	if err != nil {
 		return errors.Join(unlessStopped(ctx, err), probes.Stop(context.WithoutCancel(ctx)))
 	}
-	if err := cli.AnnounceWithGRPC(a, "broker", b.Addr(), probes.Addr, b.GRPCAddr()); err != nil {
+	addrs := map[string]string{"broker": b.Addr(), "http": probes.Addr}
+	if b.GRPCAddr() != "" {
+		addrs["grpc"] = b.GRPCAddr()
+	}
+	if err := cli.Announce(a, addrs); err != nil {
 		return errors.Join(err, b.Shutdown(ctx), probes.Stop(ctx))
 	}
 	var failure error

@@ -88,15 +88,8 @@ func runDev(ctx context.Context, a *cli.App, o *rocketstoretest.Options, anyGRPC
 	} else if err != nil {
 		return unlessStopped(ctx, err)
 	}
-	if a.JSON {
-		err = a.Line(map[string]string{"namesrv": mq.NameServerAddr(), "broker": mq.BrokerAddr(), "grpc": mq.GRPCAddr()})
-	} else {
-		fmt.Fprintf(a.Out, "name server on %s\nbroker on %s\n", mq.NameServerAddr(), mq.BrokerAddr())
-		if mq.GRPCAddr() != "" {
-			fmt.Fprintln(a.Out, "gRPC on", mq.GRPCAddr())
-		}
-	}
-	if err = errors.Join(err, a.Out.Flush()); err == nil {
+	err = cli.Announce(a, map[string]string{"namesrv": mq.NameServerAddr(), "broker": mq.BrokerAddr(), "grpc": mq.GRPCAddr()})
+	if err == nil {
 		<-ctx.Done()
 	}
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), devGrace)

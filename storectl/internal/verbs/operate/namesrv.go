@@ -101,7 +101,7 @@ func serveNamesrv(ctx context.Context, a *cli.App, o *namesrv.Options, f *namesr
 		}
 		ended <- err
 	}()
-	if err := cli.Announce(a, "name server", l.Addr().String(), probes.Addr); err != nil {
+	if err := cli.Announce(a, map[string]string{"namesrv": l.Addr().String(), "http": probes.Addr}); err != nil {
 		return errors.Join(err, s.Shutdown(ctx), <-ended, probes.Stop(ctx))
 	}
 	select {

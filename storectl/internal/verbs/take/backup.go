@@ -118,7 +118,7 @@ func uploadUntilSignal(ctx context.Context, a *cli.App, f *backupFlags, b *backu
 	}
 	defer func() { err = errors.Join(err, probes.Stop(context.WithoutCancel(ctx))) }()
 	if f.http != "" {
-		if err := cli.Announce(a, "backup", dir, probes.Addr); err != nil {
+		if err := cli.Announce(a, map[string]string{"backup": dir, "http": probes.Addr}); err != nil {
 			return err
 		}
 	}

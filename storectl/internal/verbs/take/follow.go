@@ -94,7 +94,7 @@ func runFollow(ctx context.Context, a *cli.App, f *followFlags) (err error) {
 	}
 	defer func() { err = errors.Join(err, probes.Stop(context.WithoutCancel(ctx))) }()
 	if f.http != "" {
-		if err := cli.Announce(a, "master", f.Master, probes.Addr); err != nil {
+		if err := cli.Announce(a, map[string]string{"master": f.Master, "http": probes.Addr}); err != nil {
 			return err
 		}
 	}
