@@ -91,7 +91,7 @@ func TestPatternsChooseCases(t *testing.T) {
 	for pattern, want := range map[string]string{
 		"rnadread": "`rnadread` matches no case", "": "matches no case", "writers=64": "only cases of --wide", "(": "`(` is not a regular expression",
 	} {
-		_, err := Select(nil, "device", pattern)
+		_, err := Select(&Options{}, "device", pattern)
 		require.ErrorContains(t, err, want)
 	}
 }

@@ -122,20 +122,8 @@ func hex(s string, from, digits int) (ch rune, ok bool) {
 	if len(s) < from+digits {
 		return 0, false
 	}
-	for _, c := range []byte(s[from : from+digits]) {
-		switch {
-		case '0' <= c && c <= '9':
-			c -= '0'
-		case 'a' <= c && c <= 'f':
-			c -= 'a' - 10
-		case 'A' <= c && c <= 'F':
-			c -= 'A' - 10
-		default:
-			return 0, false
-		}
-		ch = ch<<4 | rune(c)
-	}
-	return ch, true
+	n, err := strconv.ParseUint(s[from:from+digits], 16, 16)
+	return rune(n), err == nil
 }
 
 const hexDigits = "0123456789abcdef"

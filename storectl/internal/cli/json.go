@@ -29,16 +29,36 @@ func (a *App) RemarkJSON(v any) {
 
 // writeJSON writes v as one line. It escapes each character from U+007F up unless keep accepts it.
 func (a *App) writeJSON(w io.Writer, v any, keep func(rune) bool) error {
-	escaper := &jsonEscaper{w: w, value: v, keep: keep}
-	e := json.NewEncoder(escaper)
-	e.SetEscapeHTML(false)
-	err := e.Encode(v)
-	if escaper.replaced {
+	text, err := jsonv2.Marshal(v, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false))
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(append(escape(showNamesInJSON(v, text), keep), '\n'))
+	if hasReplacement(v, text) {
 		a.notUTF8.Do(func() {
 			a.Remark("some text is not UTF-8, and JSON shows U+FFFD for those bytes; " + exactBytesHint(v))
 		})
 	}
 	return err
+}
+
+// escape rewrites characters of JSON text as \uXXXX. Package json leaves DEL, C1 controls and direction overrides
+// raw, and terminals act on them.
+func escape(text []byte, keep func(rune) bool) []byte {
+	if !slices.ContainsFunc(text, func(c byte) bool { return c >= unicode.MaxASCII }) {
+		return text
+	}
+	escaped := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		if r < unicode.MaxASCII || keep(r) {
+			escaped = utf8.AppendRune(escaped, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
+		}
+	}
+	return escaped
 }
 
 // UserData marks a JSON row that holds users' data. Other rows are searched for escaped names of topics and groups. This one is
@@ -63,40 +83,6 @@ func hasReplacement(v any, text []byte) bool {
 		return false
 	}
 	return jsonv2.MarshalWrite(io.Discard, v, json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false)) != nil
-}
-
-// jsonEscaper rewrites characters of JSON text as \uXXXX. Package json leaves DEL, C1 controls and direction overrides
-// raw, and terminals act on them.
-type jsonEscaper struct {
-	w        io.Writer
-	value    any
-	keep     func(rune) bool
-	replaced bool // the value had bytes that are not UTF-8
-}
-
-// Write implements io.Writer. The text must consist of whole characters.
-func (e *jsonEscaper) Write(text []byte) (int, error) {
-	size := len(text)
-	text = showNamesInJSON(e.value, text)
-	e.replaced = e.replaced || hasReplacement(e.value, text)
-	if !slices.ContainsFunc(text, func(c byte) bool { return c >= unicode.MaxASCII }) {
-		_, err := e.w.Write(text)
-		return size, err
-	}
-	escaped := make([]byte, 0, len(text))
-	for _, r := range string(text) {
-		if r < unicode.MaxASCII || e.keep(r) {
-			escaped = utf8.AppendRune(escaped, r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
-		}
-	}
-	if _, err := e.w.Write(escaped); err != nil {
-		return 0, err
-	}
-	return size, nil
 }
 
 // showNamesInJSON puts the original names into the JSON text of v.

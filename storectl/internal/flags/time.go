@@ -106,18 +106,10 @@ func warnOfFutureStart(a *cli.App, cmd *cobra.Command) {
 
 // warnOfEmptyRange points out a --since that is later than --until.
 func warnOfEmptyRange(a *cli.App, cmd *cobra.Command) {
-	times := make(map[string]Time)
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		switch m := f.Value.(type) {
-		case *Time:
-			times[f.Name] = *m
-		case endTime:
-			times[f.Name] = *m.Time
-		}
-	})
-	if until := times["until"]; until != 0 && times["since"] > until {
+	since, until := TimeRange(cmd)
+	if until != 0 && since > until {
 		a.Remark("--since is later than --until, so nothing can match")
-	} else if until != 0 && times["since"] == until && until%Time(time.Minute.Milliseconds()) == 0 {
+	} else if until != 0 && since == until && until%time.Minute.Milliseconds() == 0 {
 		a.Remark("--since equals --until, so only that millisecond can match; a date means the midnight that begins it")
 	}
 }

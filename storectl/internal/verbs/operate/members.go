@@ -28,12 +28,8 @@ If the brokers run with --ha-secret-file or --ha-tls-dir, these commands need th
 			return errors.New(`want status, add, remove, transfer or recover; see "storectl help members"`)
 		},
 	}
-	cmd.AddCommand(membersStatusVerb(a), membersAddVerb(a), membersRemoveVerb(a), membersTransferVerb(a), membersRecoverVerb(a))
-	return cmd
-}
-
-func membersAddVerb(a *cli.App) *cobra.Command {
-	return changeMembers(a, (*consensus.Client).Add, &cobra.Command{
+	cmd.AddCommand(membersStatusVerb(a), membersRecoverVerb(a))
+	cmd.AddCommand(changeMembers(a, (*consensus.Client).Add, &cobra.Command{
 		Use:   "add HOST:PORT --peers LIST",
 		Short: "Admit a member at a new address",
 		Long: `Admit a member at a new address. Start its broker on an empty directory, before or after this command.
@@ -41,28 +37,23 @@ It copies the log and votes once it has caught up. To replace a dead member, rem
 
 An empty broker at the address of a current member needs no command: it joins by itself.`,
 		Args: cobra.ExactArgs(1),
-	})
-}
-
-func membersRemoveVerb(a *cli.App) *cobra.Command {
-	return changeMembers(a, (*consensus.Client).Remove, &cobra.Command{
+	}))
+	cmd.AddCommand(changeMembers(a, (*consensus.Client).Remove, &cobra.Command{
 		Use:   "remove HOST:PORT --peers LIST",
 		Short: "Remove a member",
 		Long: `Remove a member, running or dead. Its directory stays as it is.
 
 This needs a leader. If most members are lost for good, see "storectl help members recover".`,
 		Args: cobra.ExactArgs(1),
-	})
-}
-
-func membersTransferVerb(a *cli.App) *cobra.Command {
-	return changeMembers(a, (*consensus.Client).Transfer, &cobra.Command{
+	}))
+	cmd.AddCommand(changeMembers(a, (*consensus.Client).Transfer, &cobra.Command{
 		Use:   "transfer [HOST:PORT] --peers LIST",
 		Short: "Make another member the leader",
 		Long: `Make the member at HOST:PORT the leader. Without an address, the leader chooses its successor.
 Clients pause until they have read the new route from a name server.`,
 		Args: cobra.MaximumNArgs(1),
-	})
+	}))
+	return cmd
 }
 
 // changeMembers completes a command that makes one change and then prints the members.

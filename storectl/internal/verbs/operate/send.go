@@ -164,15 +164,9 @@ const maxSending = 256
 func sendMany(ctx context.Context, a *cli.App, p *producer.Producer, s *sending, m *message.Message) error {
 	bar := sendBar(a, s)
 	slots := make(chan struct{}, maxSending)
-	var mu sync.Mutex // guards first
+	var once sync.Once
 	var first error
-	fail := func(err error) {
-		mu.Lock()
-		defer mu.Unlock()
-		if first == nil {
-			first = err
-		}
-	}
+	fail := func(err error) { once.Do(func() { first = err }) }
 	began := time.Now()
 	for n := range s.count {
 		err := transfer.Pace(ctx, began, n, s.rate)
