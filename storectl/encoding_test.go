@@ -105,8 +105,11 @@ func TestABodyThatIsNotUTF8IsShownAsBytesWithAHint(t *testing.T) {
 	dir := storeWithText(t, "k")
 	printed(t, cli.StatusFine, "put", dir, "-t", "Text", "--key", "id-7", "--body", "id-7 "+korean)
 	for _, args := range [][]string{{"cat", dir}, {"tail", dir}, {"get", dir, "--topic", "Text", "--key", "id-7"}} {
-		require.Regexp(t, `(?s)\\xc7\\xd1\\xb1\\xdb.*--charset|--charset.*\\xc7`, printed(t, cli.StatusFindings, append(args, "--body=decoded")...))
-		require.Contains(t, printed(t, cli.StatusFine, append(args, "--body=text")...), "--charset")
+		for flag, status := range map[string]int{"--body=decoded": cli.StatusFindings, "--format=csv": cli.StatusFindings, "--body=text": cli.StatusFine} {
+			text := printed(t, status, append(args, flag)...)
+			require.Contains(t, text, `id-7 \xc7\xd1\xb1\xdb`, "two of these bytes are a letter in UTF-8")
+			require.Contains(t, text, "--charset")
+		}
 		require.Contains(t, printed(t, cli.StatusFine, append(args, "--charset=euc-kr")...), "id-7 한글")
 	}
 	for _, filter := range []string{"--text=7 ", `--where=text contains "id-7"`} {

@@ -74,8 +74,8 @@ func TestArchivesOfOtherToolsAreRead(t *testing.T) {
 	require.NoError(t, tarred.AddFS(store))
 	require.NoError(t, tarred.Close())
 	require.NoError(t, compressor.Close())
-	for _, archive := range [][]byte{zipped.Bytes(), packed.Bytes()} {
-		name := filepath.Join(t.TempDir(), "archive")
+	for name, archive := range map[string][]byte{"s.zip": zipped.Bytes(), "s.tar.zst": packed.Bytes()} {
+		name := filepath.Join(t.TempDir(), name)
 		require.NoError(t, os.WriteFile(name, archive, 0o600))
 		require.Equal(t, "377\n", printed(t, cli.StatusFine, "cat", name, "--count"))
 	}

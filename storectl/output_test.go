@@ -64,7 +64,7 @@ func TestAZipArchiveOfAStoreIsRead(t *testing.T) {
 	var stderr strings.Builder
 	require.Equal(t, cli.StatusTrouble, run(t.Context(), []string{"cat", filepath.Join(dir, "checkpoint")}, io.Discard, &stderr))
 	require.Contains(t, stderr.String(), "give the folder that holds commitlog")
-	require.Contains(t, printed(t, cli.StatusTrouble, "cat", tempFile(t, "some text")), "neither a zip archive nor a tar archive")
+	require.Contains(t, printed(t, cli.StatusTrouble, "cat", tempFile(t, "some text")), "its name does not end in .zip")
 }
 
 func TestALogThatCannotBeReadIsTroubleToIdentify(t *testing.T) {

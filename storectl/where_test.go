@@ -41,7 +41,7 @@ func TestEveryListingVerbWritesCSVAndBodies(t *testing.T) {
 		for head, want := range map[string]string{"tag": "'@all", "keys": "'9007199254740993", "body": "'=1+1"} {
 			require.Equal(t, want, csvColumn(t, out, head), verb)
 		}
-		require.JSONEq(t, `{"id":9007199254740996,"customer":"张三","amount":320}`, succeed(t, verb, dir, "--topic=Orders", "--key=order-4", "--format=body"))
+		require.JSONEq(t, `{"id":9007199254740996,"customer":"张三","amount":320}`, succeed(t, verb, dir, "--topic=Orders", "--key=order-4", "--format=body", "--charset=gbk"))
 		require.NotContains(t, succeed(t, verb, dir, "--topic=Orders", "--key=order-0", "--format=csv", "--body=redacted"), "Ann")
 	}
 	require.Empty(t, csvColumn(t, succeed(t, "cat", dir, "--where=false", "--format=csv"), "keys"))
@@ -53,7 +53,7 @@ func TestEveryListingVerbWritesCSVAndBodies(t *testing.T) {
 
 func TestTailCountsMatchesAcrossSegments(t *testing.T) {
 	t.Parallel()
-	_, out, errOut := call(t, "tail", golden.Unpack(t, shopStore), "-n3", "--where=body.amount > 150", "--format=csv")
+	_, out, errOut := call(t, "tail", golden.Unpack(t, shopStore), "-n3", "--where=body.amount > 150", "--format=csv", "--charset=gbk")
 	require.Equal(t, "order-2 order-4 order-7", csvColumn(t, out, "keys"))
 	require.Contains(t, errOut, "skipped 9 messages whose body has no fields", "each is counted once")
 }
@@ -63,7 +63,7 @@ func TestWhereSeesEachMessageOfABatch(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
 	const some = `--where=offset == 37599 && "bcq39_4" not in keys`
 	require.Equal(t, "bcq39_3 bcq39_5", csvColumn(t, succeed(t, "tail", dir, some, "-n2", "--format=csv"), "keys"))
-	require.Equal(t, "bcq39_0 bcq39_1", csvColumn(t, succeed(t, "cat", dir, some, "--limit=2", "--format=csv"), "keys"))
+	require.Equal(t, "bcq39_0 bcq39_1", csvColumn(t, succeed(t, "cat", dir, some, "--limit=2", "--format=csv", "--body=text"), "keys"))
 	require.Empty(t, succeed(t, "export", dir, "--where=offset == 37599 && len(keys) == 0"), "the batch itself is not a message")
 	shares, _, _ := rows[stat.Share](t, "top", dir, some, "--by=key")
 	require.Len(t, shares, 5)

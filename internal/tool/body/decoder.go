@@ -203,4 +203,13 @@ func hasControls(b []byte) bool {
 // NeedsCharset reports whether b may be text, but is not UTF-8.
 func NeedsCharset(b []byte) bool { return !hasControls(b) && !utf8.Valid(b) }
 
+// EscapeForeign is [Escape] for a body that [NeedsCharset], and returns any other body as it is. Escaping only the invalid
+// bytes would leave those that form a character of UTF-8 by chance, and show Korean as Cyrillic or Chinese.
+func EscapeForeign(b []byte) []byte {
+	if NeedsCharset(b) {
+		return Escape(b)
+	}
+	return b
+}
+
 func isReadable(b []byte) bool { return !hasControls(b) && utf8.Valid(b) }

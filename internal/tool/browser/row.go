@@ -116,7 +116,7 @@ func (m *rowMaker) addBody(out *row, r *commitlog.Record) {
 		if d.Plain == nil {
 			d.Plain = r.Body
 		}
-		out.Kind, d = "binary", body.Decoded{Text: []byte(names.EscapeControls(clip(d.Plain, openBody)))}
+		out.Kind, d = "binary", body.Decoded{Text: []byte(names.EscapeControls(clip(body.EscapeForeign(d.Plain), openBody)))}
 		if errors.Is(err, body.ErrNotUTF8) {
 			out.Kind = "not UTF-8 (see --charset)"
 		}

@@ -100,7 +100,7 @@ func (l *Lister) addContentCells(w *Sheet, r *read.LogRecord, properties map[str
 		}
 	}
 	w.Text(bytes.TrimSpace(others.Bytes()))
-	w.Text(l.Body(r))
+	w.Text(body.EscapeForeign(l.Body(r)))
 	l.addColumns(w, r)
 	return nil
 }

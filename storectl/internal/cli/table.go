@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/body"
 )
 
 // Table prints rows as JSON lines, or as fixed-width columns under a heading. It does not buffer rows, so a cell that
@@ -63,7 +64,7 @@ func (t *Table) print(cells []any) error {
 		if t.columns[i].mayHoldNames() {
 			text = names.ShowAll(text)
 		}
-		text = cellText(text)
+		text = t.columns[i].escape(text)
 		if i > 0 {
 			b.WriteByte(' ')
 		}
@@ -77,8 +78,11 @@ func (t *Table) print(cells []any) error {
 	return err
 }
 
-// cellText is like EscapeControls, but always doubles backslashes. A line break then differs from the two characters \n.
-func cellText(s string) string {
+// escape is like EscapeControls, but always doubles backslashes. A line break then differs from the two characters \n.
+func (c Column) escape(s string) string {
+	if strings.EqualFold(c.heading, "BODY") && body.NeedsCharset([]byte(s)) {
+		return string(body.EscapeForeign([]byte(s)))
+	}
 	if escaped := names.EscapeControls(s); escaped != s {
 		return escaped
 	}

@@ -87,7 +87,7 @@ func (p *Printer) PrintAll(messages []read.LogRecord, batch read.Batch) error {
 func (p *Printer) printBody(r *read.LogRecord) error {
 	b := p.Body(r)
 	if p.app.OutTerminal {
-		lines := strings.Split(string(b), "\n")
+		lines := strings.Split(string(body.EscapeForeign(b)), "\n")
 		for i := range lines {
 			lines[i] = names.EscapeControls(lines[i])
 		}
