@@ -11,8 +11,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
-	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/internal/text/textfile"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // A broadcast consumer keeps these files in <directory>/<client id>/<group>, as Java does. The backup is the previous

@@ -67,3 +67,16 @@ func TestImportDecompressesAFileByItsName(t *testing.T) {
 		require.Contains(t, importAs(cli.StatusTrouble, name, packed.Bytes()), "unpack", name)
 	}
 }
+
+func TestAnArchiveOfAnotherFormatIsRefusedUnread(t *testing.T) {
+	t.Parallel()
+	for name, magic := range map[string]string{"s.tar.xz": "\xfd7zXZ\x00", "s.txz": "\xfd7zXZ\x00", "s.tar.lz4": "\x04\x22\x4d\x18", "s.rar": "Rar!", "s": "\x1f\x8b"} {
+		archive := filepath.Join(golden.TempDir(t), name)
+		require.NoError(t, os.WriteFile(archive, []byte(magic), 0o600))
+		for _, verb := range []string{"cat", "plan", "recover"} {
+			text := printed(t, cli.StatusTrouble, verb, archive)
+			require.Contains(t, text, ".tar.zst: unpack it")
+			require.NotRegexp(t, "damage|copy it again", text)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
@@ -135,10 +136,26 @@ func TestAllVerbsAgreeOnUTF16(t *testing.T) {
 		succeed(t, "export", dir): func(file string) []string { return []string{"import", "-n", names, file} },
 		"k\n":                     func(file string) []string { return []string{"erase", dir, "--keys-from", file} },
 		"a line\n":                func(file string) []string { return []string{"send", "-n", names, "-t", "Text", "--file", file} },
-		"brokerName=b\n":          func(file string) []string { return []string{"broker", "-c", file, "--print"} },
+		"burst=2\ntopic.a.share=1\ntopic.a.queues=1\ntopic.a.bodies=9\n": func(file string) []string {
+			return []string{"bench", golden.TempDir(t), "--workload", file, "--save-workload", file + ".new"}
+		},
+		"brokerName=b\n": func(file string) []string { return []string{"broker", "-c", file, "--print"} },
 	} {
 		wide := strings.Join(strings.Split(text, ""), "\x00") + "\x00"
 		printed(t, cli.StatusFine, verb(listFile(t, "\xff\xfe"+wide))...)
 		require.Contains(t, printed(t, cli.StatusTrouble, verb(listFile(t, wide))...), "UTF-16 without a byte order mark")
+	}
+}
+
+func TestATableInUTF16IsNeitherIgnoredNorReplacedByItsBackup(t *testing.T) {
+	t.Parallel()
+	for _, mark := range []string{"\xff\xfe", ""} {
+		dir := storeWithText(t, "k")
+		table := filepath.Join(dir, "config", "topics.json")
+		require.NoError(t, os.WriteFile(table+".bak", []byte(`{"topicConfigTable":{}}`), 0o600))
+		require.NoError(t, os.WriteFile(table, []byte(mark+"{\x00}\x00"), 0o600))
+		status, out, errOut := call(t, "put", dir, "-t", "Text", "--body", "b")
+		require.NotZero(t, status)
+		require.Regexp(t, "topics.json.*save it as UTF-8", out+errOut)
 	}
 }
