@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -113,6 +114,9 @@ func TestABodyThatIsNotUTF8IsShownAsBytesWithAHint(t *testing.T) {
 		}
 		require.Contains(t, printed(t, cli.StatusFine, append(args, "--charset=euc-kr")...), "id-7 한글")
 	}
+	browser := visitStore(t, dir)
+	require.Regexp(t, `--charset.*id-7 \\xc7\\xd1\\xb1\\xdb`, browser.get("/messages"))
+	require.Contains(t, browser.get("/messages?text="+url.QueryEscape("한글")), "--text skipped")
 	for _, filter := range []string{"--text=7 ", `--where=text contains "id-7"`} {
 		require.Equal(t, "1\n", printed(t, cli.StatusFine, "cat", dir, "--count", filter), "all those sets have ASCII")
 	}

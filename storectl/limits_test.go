@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,7 +37,7 @@ func TestAHugeFileIsRefusedWithItsNameAndLimit(t *testing.T) {
 			dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 			file := filepath.Join(dir, tt.file)
 			require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o750))
-			require.NoError(t, os.WriteFile(file, nil, 0o600))
+			require.NoError(t, os.WriteFile(file, bytes.Repeat([]byte("x"), 5<<20), 0o600)) // a stream would be refused for its first zero
 			require.NoError(t, os.Truncate(file, 257<<20))
 			args := strings.Fields(tt.command)
 			for i := range args {

@@ -45,7 +45,7 @@ func TestEveryListingVerbWritesCSVAndBodies(t *testing.T) {
 		require.NotContains(t, succeed(t, verb, dir, "--topic=Orders", "--key=order-0", "--format=csv", "--body=redacted"), "Ann")
 	}
 	require.Empty(t, csvColumn(t, succeed(t, "cat", dir, "--where=false", "--format=csv"), "keys"))
-	require.Equal(t, 4, strings.Count(succeed(t, "export", dir, `--where=tag == "paid" && body.amount > 100`), "\n"))
+	require.Equal(t, 4, strings.Count(succeed(t, "export", dir, `--where=tag == "paid" && body.amount > 100`, "--charset=gbk"), "\n"))
 	for _, wrong := range []string{"cat --where=", "cat --where=true --where=false", "cat --format=csv --json", "top --by=lag --where=true"} {
 		exits(t, cli.StatusTrouble, append(strings.Fields(wrong), dir)...)
 	}

@@ -106,6 +106,8 @@ func TestAccessRulesMayBeAnyYAML(t *testing.T) {
 		require.NoError(t, err, name)
 		require.Equal(t, want, got, name)
 	}
+	_, err = Parse(strings.Join(strings.Split(clean, ""), "\x00") + "\x00")
+	require.ErrorContains(t, err, "UTF-16 without a byte order mark")
 	_, err = Parse(clean + "---\n" + clean)
 	require.ErrorContains(t, err, "line 9: a second YAML document")
 }

@@ -27,13 +27,15 @@ const (
 
 // addTar copies the content of a tar archive to a spool, and adds its members.
 func addTar(ctx context.Context, members *bundlefs.Bundle, s *spool, name string, file io.Reader, limit int64) error {
-	plain, err := Decompress(name, file)
+	const headerSize = 512
+	z, err := Decompress(name, file)
+	plain := &bounded{z, limit, ctx.Err}
 	if err == nil {
-		err = copyMembers(ctx, members, s, &bounded{plain, limit, ctx.Err}, limit)
+		err = copyMembers(ctx, members, s, plain, limit)
 	}
 	_, ofFile := errors.AsType[*fs.PathError](err)
-	hasRemedy := slices.ContainsFunc([]error{ErrLimit, errMembers, errJoined, errWindow, errOtherFormat}, func(e error) bool { return errors.Is(err, e) })
-	endsEarly := errors.Is(err, io.ErrUnexpectedEOF) && s.size > 0 // a short file of another format ends within the first header
+	hasRemedy := slices.ContainsFunc([]error{ErrLimit, errMembers, errJoined, errEnd, errWindow, errOtherFormat}, func(e error) bool { return errors.Is(err, e) })
+	endsEarly := errors.Is(err, io.ErrUnexpectedEOF) && limit-plain.left >= headerSize // a short file of another format ends within the first header
 	switch {
 	case err == nil, ofFile, hasRemedy, ctx.Err() != nil:
 		return err
@@ -75,14 +77,18 @@ func copyMembers(ctx context.Context, members *bundlefs.Bundle, s *spool, plain 
 // checkEnd reads what follows the last member, so that the decoder compares its checksum.
 func checkEnd(plain io.Reader) error {
 	_, err := io.Copy(padding{}, plain)
-	if errors.Is(err, errOtherFormat) { // the checksum was right, and padding follows
+	switch {
+	case errors.Is(err, errOtherFormat): // the checksum was right, and padding follows
 		return nil
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return errEnd
 	}
 	return err
 }
 
 var (
 	errMembers = errors.New("the archive has more members than the limit of about a million: unpack it with tar -xf")
+	errEnd     = errors.New("its last bytes are missing, or a few bytes of padding follow them: unpack it with tar -xf, which tells these apart")
 	errJoined  = errors.New("more data follows the end of the archive, as if several were joined: unpack them with tar --ignore-zeros -xf")
 )
 

@@ -81,6 +81,8 @@ func TestBadArchivesAreRefused(t *testing.T) {
 	wrongSum[len(wrongSum)-6]++
 	for want, packed := range map[string][]byte{
 		"copy it again":           good[:len(good)/2],
+		"not a whole archive":     compress(plain[:600]),
+		"last bytes are missing":  good[:len(good)-3],
 		"several were joined":     slices.Concat(good, good),
 		"invalid checksum":        wrongSum,
 		"cannot be read as a tar": compress([]byte("a text")),

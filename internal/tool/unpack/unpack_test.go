@@ -145,6 +145,7 @@ func TestWhatIsNotReadIsNotCalledDamagedAndTakesNoMemory(t *testing.T) {
 	for name, packed := range map[string][]byte{
 		"long=29.tar.zst": withWindow(plain, 29), "long=31.tar.zst": withWindow(plain, 31),
 		"gzip.tar": compress(plain), "short.tar": compress(withHoles(t, 4)), "gzip.tar.zst": compress(plain), "gzip.tar.bz2": compress(plain),
+		"padded.tgz":   append(compress(plain), 0, 0, 0),
 		"plain.tar.gz": plain, "plain.zip": plain, "twice.tar.gz": compress(compress(plain)), "xz.tgz": []byte("\xfd7zXZ\x00 and so on"),
 		"bzip2.zip": zipOf(t, zip.FileHeader{Name: "commitlog/0", Method: 12}), "secret.zip": zipOf(t, zip.FileHeader{Name: "commitlog/0", Flags: 1}),
 	} {
