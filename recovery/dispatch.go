@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -20,8 +21,6 @@ import (
 type Sink interface {
 	// Name identifies the sink in errors and logs.
 	Name() string
-	// Durable returns the physical offset from which the sink may lack records.
-	Durable() int64
 	// Apply processes one record, whose slices are valid only during the call. A record may be repeated after a crash.
 	Apply(r *commitlog.Record) error
 	// Sync makes all that was applied durable.
@@ -65,7 +64,7 @@ type Dispatcher struct {
 	limit   atomic.Int64 // see SetLimit
 	obeyed  int64        // see LastLimit
 	// visibility keeps half of an atomic batch from the readers. nil admits everything.
-	visibility gate
+	visibility *batchlog.Visibility
 	// progress is called periodically with the physical offset reached.
 	progress func(offset int64)
 	applied  func(r *commitlog.Record, x *derive.Derived)
@@ -247,7 +246,6 @@ const recentQueues = 64
 type queueSink struct {
 	table   *consumequeue.Table
 	derive  *Deriver
-	durable int64
 	warn    func(Warning)
 	belongs func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool // whether a unit fits the record that it points to
 	ext     *derive.Extensions                                              // nil accepts every extension address
@@ -264,12 +262,11 @@ type queueSink struct {
 
 // NewQueueSink returns the sink for consume queues. warn receives its repairs. When a record finds another unit at
 // its queue offset, that unit stays if belongs reports that it matches a record. belongs may be nil.
-func NewQueueSink(t *consumequeue.Table, d *Deriver, durable int64, warn func(Warning), belongs func(*consumequeue.Queue, int64, consumequeue.Unit) bool) Sink {
-	return &queueSink{table: t, derive: d, durable: durable, warn: warn, belongs: belongs}
+func NewQueueSink(t *consumequeue.Table, d *Deriver, warn func(Warning), belongs func(*consumequeue.Queue, int64, consumequeue.Unit) bool) Sink {
+	return &queueSink{table: t, derive: d, warn: warn, belongs: belongs}
 }
 
-func (s *queueSink) Name() string   { return "consume queues" }
-func (s *queueSink) Durable() int64 { return s.durable }
+func (s *queueSink) Name() string { return "consume queues" }
 
 func (s *queueSink) Apply(r *commitlog.Record) error {
 	var x derive.Derived

@@ -25,8 +25,7 @@ func NewIndexSink(x *index.Index, d *Deriver, from int64) Sink {
 	return &indexSink{index: x, derive: d, from: from}
 }
 
-func (s *indexSink) Name() string   { return "index" }
-func (s *indexSink) Durable() int64 { return s.from }
+func (s *indexSink) Name() string { return "index" }
 
 func (s *indexSink) Apply(r *commitlog.Record) error {
 	if r.PhysicalOffset < s.from {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 )
 
 // SetLimit makes CatchUp stop before the first record that ends after a physical offset. Any goroutine may call it.
@@ -29,14 +30,8 @@ func (d *Dispatcher) dropPastLimit(n int) int {
 	return n
 }
 
-// gate decides which records are dispatched together; see batchlog.Visibility. Its name is part of the signature of SetGate.
-type gate interface {
-	Admit(records []commitlog.Record, limit int64) (int, error)
-	Pass(offset int64) error
-}
-
 // SetGate makes CatchUp dispatch only as many records as g.Admit allows, and call g.Pass when all sinks have them.
-func (d *Dispatcher) SetGate(g gate) { d.visibility = g }
+func (d *Dispatcher) SetGate(g *batchlog.Visibility) { d.visibility = g }
 
 // dropInvisible is dropPastLimit for the records that the visibility holds back. An error concerns the first record that is dropped.
 func (d *Dispatcher) dropInvisible(n int) (admitted int, err error) {

@@ -158,7 +158,7 @@ func newDerived(t *testing.T) *derived {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, x.Abandon()) })
 	belongs := func(_ *consumequeue.Queue, at int64, _ consumequeue.Unit) bool { return at%2 == 0 }
-	d.queue = recovery.NewQueueSink(d.queues, d.derive, 0, func(w recovery.Warning) { d.warnings = append(d.warnings, w) }, belongs)
+	d.queue = recovery.NewQueueSink(d.queues, d.derive, func(w recovery.Warning) { d.warnings = append(d.warnings, w) }, belongs)
 	d.index = recovery.NewIndexSink(x, d.derive, 100) // the first records are in it
 	return d
 }
@@ -332,7 +332,6 @@ type eager struct {
 }
 
 func (e *eager) Name() string               { return e.name }
-func (e *eager) Durable() int64             { return 0 }
 func (e *eager) Sync(context.Context) error { return nil }
 
 func (e *eager) Apply(r *commitlog.Record) error {

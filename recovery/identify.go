@@ -34,7 +34,7 @@ func CheckWritable(id *derive.Identity) error {
 	case id.BatchQueues:
 		return &RefusedError{Kind: kinds.BatchQueue, File: derive.BatchQueueDir, Text: "the store has batch queues, which are read but not written; open it read-only"}
 	case id.RocksDB: // even beside plain queues, because new messages would be missing from the database
-		return refuse(kinds.RocksDB, derive.QueueDatabase(id), 0, "the queues are in a RocksDB database%v", convert)
+		return refuse(kinds.RocksDB, id.QueueDatabase, 0, "the queues are in a RocksDB database%v", convert)
 	case id.RocksDBConfig != "":
 		return refuse(kinds.RocksDBConfig, id.RocksDBConfig, 0, "topics, groups and offsets are in a RocksDB database%v"+orMove, convert)
 	}
@@ -64,7 +64,7 @@ func CheckPlaces(fsys mappedfile.FS, files ...string) error {
 }
 
 func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []string) error {
-	folders := []string{derive.CommitLogDir, QueueDir, IndexDir, layout.Config, path.Dir(derive.StateTableDir), derive.LostAndFound, derive.OwnLostAndFound}
+	folders := []string{derive.CommitLogDir, QueueDir, IndexDir, layout.Config, path.Dir(derive.StateTableDir), layout.LostAndFound, layout.OwnLostAndFound}
 	isFolder := slices.Contains(folders, name)
 	isFile := slices.Contains(files, strings.TrimSuffix(strings.TrimSuffix(name, ".bak"), ".tmp")) // config files have these siblings
 	dir, base := path.Split(name)
@@ -72,7 +72,7 @@ func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []strin
 	isIndex = isIndex && dir == IndexDir+"/"
 	mayBeLink, mustBeRegular := isFolder || isFile, isFile || isIndex
 	switch {
-	case name == derive.ImportDir:
+	case name == layout.Import:
 		return &mappedfile.CorruptError{File: name, Err: derive.ErrImportUnfinished}
 	case name == layout.Restore:
 		return &mappedfile.CorruptError{File: name, Err: derive.ErrRestoreUnfinished}

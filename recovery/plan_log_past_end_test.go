@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -85,12 +84,12 @@ func TestRecordsThatMayBeLeftOverAreNotCutWithoutACopy(t *testing.T) {
 	fsys, log, damaged := clockWentBack(t, inMagic)
 	require.NoError(t, fsys.Remove(layout.Marker))
 	full := crashfs.New(crashfs.New(fsys).Image(1))
-	full.Fail(crashfs.OpMkdir, derive.LostAndFound, syscall.ENOSPC)
+	full.Fail(crashfs.OpMkdir, layout.LostAndFound, syscall.ENOSPC)
 
 	_, s := startSession(t, fsys)
 	require.Equal(t, damaged, s.Report().LogEnd)
-	require.Equal(t, log[damaged:], contentOf(t, fsys, fmt.Sprintf("%s/%s.%d", derive.LostAndFound, firstSegment, damaged)))
-	require.Contains(t, fmt.Sprint(s.Report().Warnings), "kept in "+derive.LostAndFound)
+	require.Equal(t, log[damaged:], contentOf(t, fsys, fmt.Sprintf("%s/%s.%d", layout.LostAndFound, firstSegment, damaged)))
+	require.Contains(t, fmt.Sprint(s.Report().Warnings), "kept in "+layout.LostAndFound)
 
 	_, err := startWith(t, full, recovery.Refuse)
 	require.ErrorIs(t, err, syscall.ENOSPC)

@@ -77,13 +77,10 @@ func beforeFillers(q *consumequeue.Queue, end int64) (int64, consumequeue.Unit, 
 	return at, u, err
 }
 
-// sectorSize is the smallest unit that a disk writes atomically.
-const sectorSize = 512
-
 // mayBeTornFiller reports whether a power cut may have taken the tags code that marked a unit as a filler.
 func (p *queuePlanner) mayBeTornFiller(at int64, u consumequeue.Unit) bool {
 	const tagsCodeAt = 12
-	codeBeginsSector := (at*consumequeue.UnitSize%p.Queues.SegmentSize()+tagsCodeAt)%sectorSize == 0
+	codeBeginsSector := (at*consumequeue.UnitSize%p.Queues.SegmentSize()+tagsCodeAt)%derive.SectorSize == 0
 	if !p.Unclean || u.TagsCode != 0 || u.IsFiller() || !codeBeginsSector {
 		return false
 	}

@@ -15,7 +15,7 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 	queues := r.newQueueSink()
 	sinks := []Sink{queues}
 	if r.Tx != nil { // RocketMQ's order: queues, state table, redo log, index
-		sinks = append(sinks, newStateSink(r.Log, r.Tx.States, r.d.LogEnd, r.warn), NewRedoSink(r.Tx.Redo, r.d.replayFrom))
+		sinks = append(sinks, &stateSink{log: r.Log, table: r.Tx.States, from: r.d.LogEnd, warn: r.warn}, NewRedoSink(r.Tx.Redo))
 	}
 	if r.Index != nil {
 		sinks = append(sinks, NewIndexSink(r.Index, r.Derive, r.d.indexFrom))
@@ -54,7 +54,7 @@ func (r *runner) newQueueSink() *queueSink {
 		return p.compareUnit(q, at, u) == unitRight
 	}
 	return &queueSink{
-		table: r.Queues, derive: r.Derive, durable: r.d.replayFrom, warn: r.warn, belongs: isRight,
+		table: r.Queues, derive: r.Derive, warn: r.warn, belongs: isRight,
 		ext: &derive.Extensions{FS: r.FS}, recreated: r.d.recreated, skipped: r.d.trackSkipped, rewrote: r.trackChanged,
 	}
 }

@@ -21,17 +21,11 @@ import (
 type stateSink struct {
 	log   *commitlog.Log
 	table *txstate.Table
-	from  int64
+	from  int64 // records before this physical offset are skipped
 	warn  func(Warning)
 }
 
-// newStateSink returns the sink for the state table. It skips records before from.
-func newStateSink(log *commitlog.Log, t *txstate.Table, from int64, warn func(Warning)) Sink {
-	return &stateSink{log: log, table: t, from: from, warn: warn}
-}
-
 func (s *stateSink) Name() string               { return "state table" }
-func (s *stateSink) Durable() int64             { return s.from }
 func (s *stateSink) Sync(context.Context) error { return s.table.Sync(0) }
 
 func (s *stateSink) Apply(r *commitlog.Record) error {
@@ -82,16 +76,12 @@ func (s *stateSink) resolve(r *commitlog.Record, state txstate.State) error {
 }
 
 // redoSink puts the events of transactions into the redo log.
-type redoSink struct {
-	log  *redolog.Log
-	from int64
-}
+type redoSink struct{ log *redolog.Log }
 
-// NewRedoSink returns the sink for the redo log, which already holds the records before from.
-func NewRedoSink(l *redolog.Log, from int64) Sink { return &redoSink{log: l, from: from} }
+// NewRedoSink returns the sink for the redo log.
+func NewRedoSink(l *redolog.Log) Sink { return &redoSink{log: l} }
 
 func (s *redoSink) Name() string               { return "redo log" }
-func (s *redoSink) Durable() int64             { return s.from }
 func (s *redoSink) Sync(context.Context) error { return s.log.Sync(0) }
 
 func (s *redoSink) Apply(r *commitlog.Record) error {

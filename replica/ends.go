@@ -74,12 +74,12 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 // deletedQueues returns the copy's queues of deleted topics. The master lists them nowhere, but continues them at their old ends.
 func (l *link) deletedQueues() (deleted []names.Queue) {
 	(*rocketstore.Store)(l.store).Queue(names.CatalogTopic, 0) // waits until the received deletions have taken effect
-	for q := range l.store.Reader().AllQueues() {
+	for q := range l.store.Queues().All() {
 		if l.store.Removals().IsDeleted(q) {
 			deleted = append(deleted, names.Queue{Topic: q.Topic(), ID: q.ID()})
 		}
 	}
-	l.store.Reader().VisitShelved(func(topic string, id int32, _ int64) { deleted = append(deleted, names.Queue{Topic: topic, ID: id}) })
+	l.store.Queues().VisitShelved(func(topic string, id int32, _ int64) { deleted = append(deleted, names.Queue{Topic: topic, ID: id}) })
 	return deleted
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/workdir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
@@ -193,10 +192,10 @@ func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
 	input, to, whole := exportOf(t, idleStore(t)), newPath(t), newPath(t)
 	interruptAt(t, 300, importArgs(to, input)...)
 	h := planted.New(t, to)
-	h.Move(derive.ImportDir+"/"+workdir.ResultFolder+"/commitlog", "commitlog")
+	h.Move(layout.Import+"/"+workdir.ResultFolder+"/commitlog", "commitlog")
 	_, _, errOut := call(t, importArgs(to, input)...)
 	require.Contains(t, errOut, "the directory is not empty: import creates a new store") // it could be the log of a broker that was started there
-	h.Write(derive.ImportDir+"/moving", "")
+	h.Write(layout.Import+"/moving", "")
 	mustWork(t, importArgs(to, input)...)
 	mustWork(t, importArgs(whole, input)...)
 	requireSameFiles(t, whole, to)

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/watch"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -212,12 +213,7 @@ func (d *Dispatcher) WaitUntil(ctx context.Context, done func() bool) error {
 }
 
 // nudge makes dispatch look at the log and the limit again.
-func (d *Dispatcher) nudge() {
-	select {
-	case d.nudged <- struct{}{}:
-	default:
-	}
-}
+func (d *Dispatcher) nudge() { wait.Signal(d.nudged) }
 
 func (d *Dispatcher) wake() {
 	if d.waiters.Load() > 0 {

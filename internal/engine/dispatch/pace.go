@@ -3,6 +3,8 @@ package dispatch
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 const (
@@ -84,9 +86,4 @@ func (p *pacer) measure(dispatched, offset int64) bool {
 }
 
 // hurry ends the current or the next pause, because a reader is waiting. Any goroutine may call it.
-func (p *pacer) hurry() {
-	select {
-	case p.hurried <- struct{}{}:
-	default:
-	}
-}
+func (p *pacer) hurry() { wait.Signal(p.hurried) }

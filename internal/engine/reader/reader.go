@@ -75,14 +75,6 @@ func (rd *Reader) Queues(topic string) iter.Seq[*consumequeue.Queue] { return rd
 // QueuesAdded is consumequeue.Table.Added.
 func (rd *Reader) QueuesAdded() int64 { return rd.queues.Added() }
 
-// VisitShelved visits the queues that AllQueues leaves out: those of deleted topics of which only the ends are left.
-func (rd *Reader) VisitShelved(visit func(topic string, id int32, end int64)) {
-	rd.queues.VisitShelved(visit)
-}
-
-// AllQueues yields the queues of all topics, even of deleted ones.
-func (rd *Reader) AllQueues() iter.Seq[*consumequeue.Queue] { return rd.queues.All() }
-
 // QueueBounds returns the bounds of a queue, or zeros if it does not exist.
 func (rd *Reader) QueueBounds(topic string, id int32) (first, end int64) {
 	if q := rd.Queue(topic, id); q != nil {
@@ -178,6 +170,9 @@ func (rd *Reader) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 		}
 	}
 }
+
+// ReadFunc is [Reader.RecordOf] or [Reader.ReadUnit], for code that may or may not repair what it reads.
+type ReadFunc func(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error)
 
 // RecordOf reads the record that a unit points to. With other copies it first repairs the record or the unit, and updates u.
 func (rd *Reader) RecordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {

@@ -1,6 +1,7 @@
 package reserve
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -128,10 +130,7 @@ func (r *Reserve) awaitUsers() {
 	unused := r.unused
 	r.mu.Unlock()
 	defer r.mu.Lock()
-	select {
-	case <-unused:
-	case <-time.After(longestWait):
-	}
+	wait.Until(context.Background(), unused, longestWait)
 }
 
 // Allow returns nil if a write that may use the reserve may go ahead. Room that has become free goes to the reserve first.
@@ -191,17 +190,10 @@ func (r *Reserve) Refused(err error) error {
 		known := r.Err() != nil
 		r.refusal.Store(&refusal{err, r.log.Written()})
 		if !known { // in this order, so that retention sees it
-			r.signal()
+			wait.Signal(r.filled)
 		}
 	}
 	return err
-}
-
-func (r *Reserve) signal() {
-	select {
-	case r.filled <- struct{}{}:
-	default:
-	}
 }
 
 // Do calls f. While that finds the disk full, Do gives up a piece of the reserve and calls it again. Afterwards it takes back what
@@ -323,7 +315,7 @@ func (r *Reserve) allocate(f mappedfile.File) (err error) {
 
 func (r *Reserve) setShort(short bool) {
 	if r.short.Swap(short) != short && short {
-		r.signal()
+		wait.Signal(r.filled)
 	}
 }
 

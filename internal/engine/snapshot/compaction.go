@@ -85,11 +85,8 @@ func (s *copier) copyCompaction(ctx context.Context, h *heldCompaction) error {
 	if err := s.copyQueues(ctx, h); err != nil || len(h.positions) == 0 {
 		return err
 	}
-	return s.write(compactlog.PositionFile, h.positions.Text())
-}
-
-func (s *copier) write(name string, content []byte) error {
-	return s.copyWhole(name, &File{Reader: bytes.NewReader(content), Size: int64(len(content))})
+	text := h.positions.Text()
+	return s.copyWhole(compactlog.PositionFile, &File{Reader: bytes.NewReader(text), Size: int64(len(text))})
 }
 
 // copyQueues copies and releases the held files. They are never shared, because a store writes them in place.

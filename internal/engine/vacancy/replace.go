@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -87,14 +88,9 @@ func (v view) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File
 }
 
 // ReadDir implements mappedfile.FS.
-func (v view) ReadDir(dir string) (shown []fs.DirEntry, _ error) {
+func (v view) ReadDir(dir string) ([]fs.DirEntry, error) {
 	entries, err := list(v.FS, dir)
-	for _, e := range entries {
-		if path.Join(dir, e.Name()) != layout.Restore {
-			shown = append(shown, e)
-		}
-	}
-	return shown, err
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return path.Join(dir, e.Name()) == layout.Restore }), err
 }
 
 // Remove implements mappedfile.FS. It spares the lock, the operator's access rules, and whatever no store has at its top.
@@ -116,10 +112,5 @@ func (v view) Remove(name string) error {
 // isRealFolder reports whether a name at the top is a folder of this directory. The log may be a link, or lie elsewhere.
 func (v view) isRealFolder(name string) bool {
 	entries, _ := v.FS.ReadDir(".") // in doubt, the folder stays
-	for _, e := range entries {
-		if e.Name() == name {
-			return e.IsDir() && name != layout.CommitLog
-		}
-	}
-	return false
+	return name != layout.CommitLog && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name && e.IsDir() })
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // Place is the queue offset that a reader waits for. The queue need not exist.
@@ -131,10 +132,7 @@ func (w *Queues) WakeAll() {
 
 func (e *entry) signal() {
 	e.marked.Store(true)
-	select {
-	case e.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(e.wake)
 }
 
 // Sleeper holds the places of one reader. A place is marked whenever its queue grows past it.

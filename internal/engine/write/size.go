@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // Admission
@@ -127,12 +128,7 @@ func (w *SizeWatch) fromLog(l *setLimits, files int64) int64 {
 	return max(0, min(files, w.Charged.Load()+files-l.Charged))
 }
 
-func (w *SizeWatch) wake() {
-	select {
-	case w.Exceeded <- struct{}{}:
-	default:
-	}
-}
+func (w *SizeWatch) wake() { wait.Signal(w.Exceeded) }
 
 // hasStop reports whether writes need a claim.
 func (l *Limits) hasStop() bool { return l.Stop != math.MaxInt64 }
@@ -244,26 +240,26 @@ func (w *SizeWatch) tryClaim(l *setLimits, r request) verdict {
 // claim returns once a write that adds some bytes may go on. Unless it fails, the caller must release those bytes.
 func (w *SizeWatch) claim(ctx context.Context, r request) error {
 	size, mayWait := r.size, !r.urgent
-	var wait roomWait
+	var waiting roomWait
 	for {
 		l := w.limits.Load()
 		if !l.hasStop() {
 			w.claimed.Add(size)
 			return nil
 		}
-		if size > l.Largest && wait.began.IsZero() { // later, retention has deleted for it already
+		if size > l.Largest && waiting.began.IsZero() { // later, retention has deleted for it already
 			return fmt.Errorf("a write of %d bytes is too large, because retention could keep only %d of them: %w", size, l.Largest, change.ErrNeverFits)
 		}
 		v := w.tryClaim(l, r)
 		switch {
 		case v == fits:
 			return nil
-		case v == tooLong && l.Stuck && !r.mayOverrun(l) && wait.believes(w, l):
+		case v == tooLong && l.Stuck && !r.mayOverrun(l) && waiting.believes(w, l):
 			return l.Full
 		case v == tooLong && !mayWait:
 			return &change.RoomError{Size: size, Replaces: r.replaces}
 		}
-		if mayWait && wait.once(ctx, w, l, size, v) {
+		if mayWait && waiting.once(ctx, w, l, size, v) {
 			continue
 		}
 		if v == unsure { // that alone is no reason to fail

@@ -31,8 +31,8 @@ func checkPlaces(d *read.Dir, report func(finding.Finding)) {
 			names = append(names, derive.ConfigDir+"/"+e.Name)
 		}
 	}
-	if info, err := fs.Stat(d.FS, derive.LostAndFound); err == nil && !info.IsDir() {
-		report(finding.Finding{Kind: finding.ForeignFile, Severity: finding.Error, File: derive.LostAndFound, Text: "a file instead of a folder"})
+	if info, err := fs.Stat(d.FS, layout.LostAndFound); err == nil && !info.IsDir() {
+		report(finding.Finding{Kind: finding.ForeignFile, Severity: finding.Error, File: layout.LostAndFound, Text: "a file instead of a folder"})
 	}
 	for _, name := range names {
 		if info, err := fs.Stat(d.FS, name); err == nil && !info.Mode().IsRegular() {

@@ -45,8 +45,8 @@ func checkRoot(d *read.Dir, out *reporter) error {
 		out.report(f)
 	}
 	checkPlaces(d, out.report)
-	if d.Exists(derive.EraseJournal) {
-		out.report(finding.Finding{Kind: finding.HalfErased, Severity: finding.Error, File: derive.EraseJournal, Text: "an erase was interrupted"})
+	if d.Exists(layout.EraseJournal) {
+		out.report(finding.Finding{Kind: finding.HalfErased, Severity: finding.Error, File: layout.EraseJournal, Text: "an erase was interrupted"})
 	}
 	for _, dir := range derive.UnfinishedRepairs(d.Mapped()) {
 		out.report(finding.Finding{Kind: finding.HalfRepaired, Severity: finding.Error, File: dir, Text: "the store is only partly repaired"})

@@ -51,7 +51,7 @@ func Open(fsys fs.FS) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == derive.ImportDir }) {
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == layout.Import }) {
 		return nil, derive.ErrImportUnfinished
 	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == layout.Restore }) {

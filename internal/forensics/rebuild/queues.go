@@ -27,7 +27,7 @@ type bufferedQueues struct {
 func newBufferedQueues(t *consumequeue.Table, d *derive.Deriver, report func(finding.Finding)) *bufferedQueues {
 	firstStays := func(*consumequeue.Queue, int64, consumequeue.Unit) bool { return true }
 	s := &bufferedQueues{
-		Sink:  recovery.NewQueueSink(t, d, 0, warningSink(report), firstStays),
+		Sink:  recovery.NewQueueSink(t, d, warningSink(report), firstStays),
 		table: t, deriver: d, buffers: make(map[*consumequeue.Queue]*derive.UnitRun),
 	}
 	s.collect = func(p derive.Placement) error {

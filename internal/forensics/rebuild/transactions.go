@@ -20,7 +20,7 @@ func (b *builder) openTransactions(to mappedfile.FS, o Options, sizes read.Sizes
 		if b.redo, err = redolog.Open(to, redolog.Dir, &redolog.Options{SegmentSize: sizes.RedoLog}); err != nil {
 			return err
 		}
-		b.sinks = append(b.sinks, recovery.NewRedoSink(b.redo, 0))
+		b.sinks = append(b.sinks, recovery.NewRedoSink(b.redo))
 	}
 	if o.States {
 		b.states, err = txstate.Open(to, txstate.Dir, &txstate.Options{SegmentSize: sizes.StateTable})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -46,7 +46,7 @@ func RebuildFrom(ctx context.Context, d *read.Dir, to mappedfile.FS, first *int6
 	if err != nil {
 		return waiting, err
 	}
-	return waiting, safefile.Replace(to, derive.TimerSourceFile, t.checkpoint.Append(nil), 0o640)
+	return waiting, safefile.Replace(to, layout.TimerSource, t.checkpoint.Append(nil), 0o640)
 }
 
 func rebuildTimers(ctx context.Context, d *read.Dir, to mappedfile.FS, locate func(*read.Source) error, report func(finding.Finding)) (waiting int64, err error) {

@@ -17,8 +17,8 @@ const (
 	Config          = "config"
 	Raft            = "raft"
 	LostAndFound    = "lost+found"
-	OwnLostAndFound = LostAndFound + ".rocketstore"
-	Import          = "import.partial"
+	OwnLostAndFound = LostAndFound + ".rocketstore" // used instead of a LostAndFound that belongs to root
+	Import          = "import.partial"              // holds an unfinished import
 )
 
 // The files at the top of a store, and the starts of names there.
@@ -87,7 +87,7 @@ const (
 	Catalog       = Config + "/rocketstoreCatalog"
 	CatalogCache  = Catalog + ".cache"
 	TimerCache    = Config + "/rocketstoreTimers"
-	TimerSource   = TimerCheckpoint + ".source"
+	TimerSource   = TimerCheckpoint + ".source" // a rebuild's copy of the checkpoint that it read; it shows a swap whether the timer has run since
 	Beginnings    = Config + "/rocketstoreCompacted"
 	Losses        = Config + "/rocketstoreLost.txt"
 	Missed        = Config + "/rocketstoreMissed.json"
@@ -98,7 +98,7 @@ const (
 	Begun         = Config + "/rocketstoreBegun"
 	Skipped       = Config + "/rocketstoreSkipped"
 	Moved         = Config + "/rocketstoreMoved"
-	EraseJournal  = Config + "/rocketstoreErase"
+	EraseJournal  = Config + "/rocketstoreErase" // exists while the verb erase has blanked only some copies of its messages
 	Backups       = Config + "/rocketstoreBackups.txt"
 	Identity      = Config + "/rocketstoreIdentity.json"
 	AccessRules   = Config + "/rocketstoreAcl.yml"

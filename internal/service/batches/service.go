@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
@@ -122,11 +123,8 @@ func decode(r *commitlog.Record) (n storedTrailer, err error) {
 	return n, err
 }
 
-// readUnit is a method of reader.Reader.
-type readUnit func(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error)
-
 // trailerAt returns the trailer at a queue offset. A deleted or damaged trailer is empty, so that it blocks no others.
-func (l *Service) trailerAt(q *consumequeue.Queue, at int64, read readUnit) (n storedTrailer, err error) {
+func (l *Service) trailerAt(q *consumequeue.Queue, at int64, read reader.ReadFunc) (n storedTrailer, err error) {
 	u, err := q.Get(at)
 	if err == nil && !u.IsFiller() {
 		r, v, readErr := read(q, at, &u)

@@ -17,11 +17,16 @@ func (s *Service) EditWith(e Editor) (undo func()) {
 	return func() { s.editor.CompareAndSwap(&e, nil) }
 }
 
+// editTopics changes the table of topics. It first enters the compacted topics that the table lacks.
 func (s *Service) editTopics(edit func(*config.Topics) bool) error {
+	editor := s.opts.EditTopics
 	if e := s.editor.Load(); e != nil {
-		return (*e)(edit)
+		editor = *e
 	}
-	return s.opts.EditTopics(edit)
+	return editor(func(table *config.Topics) bool {
+		s.EnterMissing(table)
+		return edit(table)
+	})
 }
 
 // Topics returns the compacted topics, sorted.

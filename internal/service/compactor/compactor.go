@@ -17,17 +17,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-// Removals says what trims and deletions have removed.
-type Removals interface {
-	ArchiveFloor(q *consumequeue.Queue) (floor, physical int64)
-	DeletedAt(topic string) int64
-	EndsWithDeletion(q *consumequeue.Queue, end int64) bool
-	RenewFloors() error
-}
 
 // Options configure a [Service].
 type Options struct {
@@ -41,7 +35,7 @@ type Options struct {
 	// KeepDeletions is how long a round's deletions stay. 0 means a day, but not in [Service.Compact]; below 0 means not at all.
 	KeepDeletions time.Duration
 	ReadOnly      bool
-	Removals      Removals
+	Removals      *removals.Service
 	Others        Others
 	// Bounds returns the bounds of a queue, which may be nil, without a batch that is only partly dispatched.
 	Bounds func(*consumequeue.Queue) (first, end int64)
@@ -114,10 +108,7 @@ func (s *Service) Archive(q *consumequeue.Queue) archive.Queue { return s.queueO
 
 func (s *Service) queueOf(of *consumequeue.Queue) *queue {
 	name := compactlog.Name{Topic: of.Topic(), QueueID: of.ID()}
-	s.mu.RLock()
-	q := s.queues[name]
-	s.mu.RUnlock()
-	if q != nil {
+	if q := s.queueNamed(name); q != nil {
 		return q
 	}
 	s.mu.Lock()
@@ -196,21 +187,13 @@ func (s *Service) Run(ctx context.Context) {
 
 // repeat logs a failure once, and does not try a failed step again at once, because it may be costly.
 func (s *Service) repeat(ctx context.Context, every time.Duration, step func(context.Context) error, failure string) {
-	timer := time.NewTimer(every)
-	defer timer.Stop()
-	for last := ""; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for pause, last := every, ""; wait.For(ctx, pause); {
 		err := step(ctx)
-		timer.Reset(every)
 		if err == nil {
-			last = ""
+			pause, last = every, ""
 			continue
 		}
-		timer.Reset(max(every, 10*tickEvery))
+		pause = max(every, 10*tickEvery)
 		if err.Error() != last && ctx.Err() == nil {
 			last = err.Error()
 			s.opts.Logger.Error(failure, "err", err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 const (
@@ -32,12 +33,7 @@ func (s *Service) Hurry() {
 	s.lookForGarbage()
 }
 
-func (s *Service) lookForGarbage() {
-	select {
-	case s.grown <- struct{}{}:
-	default:
-	}
-}
+func (s *Service) lookForGarbage() { wait.Signal(s.grown) }
 
 // copiesFrom estimates the copies from a queue offset on.
 func copiesFrom(files []compactlog.File, at int64) (records, bytes int64) {

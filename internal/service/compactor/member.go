@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
@@ -101,7 +100,7 @@ func (q *queue) agreedFirst() (first int64) {
 // Found prepares the table of a lone store that founds a group, and reports whether it has changed it. Left-over files are refused:
 // a member takes all its files for those of the group, but these may belong to an earlier topic of their name.
 func (s *Service) Found(ctx context.Context, table *config.Topics) (changed bool, _ error) {
-	for _, topic := range slices.Sorted(s.store.Encoder().Compacted.All()) {
+	for _, topic := range s.Topics() {
 		if t, ok := table.Table.Get(topic); !ok || !compactlog.IsCompacted(t) { // the table was lost
 			changed = s.enter(table, topic) || changed
 		}

@@ -53,7 +53,6 @@ func (s *Service) Set(ctx context.Context, topic string) error {
 	}
 	err := s.Admit(ctx, []string{topic}, func() error {
 		return s.editTopics(func(table *config.Topics) bool {
-			s.EnterMissing(table)
 			s.enter(table, topic)
 			return true
 		})
@@ -69,10 +68,7 @@ func (s *Service) saveAgain() error {
 	if !s.unsaved.Swap(false) {
 		return nil
 	}
-	err := s.editTopics(func(table *config.Topics) bool {
-		s.EnterMissing(table)
-		return true
-	})
+	err := s.editTopics(func(*config.Topics) bool { return true })
 	if err != nil {
 		s.unsaved.Store(true)
 	}
@@ -81,7 +77,7 @@ func (s *Service) saveAgain() error {
 
 // enterAll enters all compacted topics, because the table may have been lost.
 func (s *Service) enterAll(table *config.Topics) (changed bool) {
-	for _, topic := range slices.Sorted(s.store.Encoder().Compacted.All()) {
+	for _, topic := range s.Topics() {
 		changed = s.enter(table, topic) || changed
 	}
 	return changed
@@ -127,10 +123,7 @@ func (s *Service) Undelete(was compacted.Deleted) error {
 	if s.Has(was.Topic) {
 		return s.saveAgain()
 	}
-	return s.editTopics(func(table *config.Topics) bool {
-		s.EnterMissing(table)
-		return compacted.Enter(table, was.Topic, was.Queues)
-	})
+	return s.editTopics(func(table *config.Topics) bool { return compacted.Enter(table, was.Topic, was.Queues) })
 }
 
 // listQueues enters new queues into the table, unless a broker does that.
@@ -174,7 +167,6 @@ func (s *Service) Delete(ctx context.Context, topic string, write func() error) 
 			return nil
 		}
 		err := s.editTopics(func(table *config.Topics) bool {
-			s.EnterMissing(table)
 			table.Table.Delete(topic)
 			return true
 		})

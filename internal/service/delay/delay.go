@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -103,15 +104,8 @@ func (s *Service) Lead(ctx context.Context) {
 	levels := s.resumeLevels()
 	saved, failing := time.Now(), false
 	pause := int64(0) // no delivery before this time, ms
-	timer := time.NewTimer(idle)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		next := idle
+	for next := idle; wait.For(ctx, max(next, time.Millisecond)); {
+		next = idle
 		if isOver(pause, s.store.Now()) {
 			var err error
 			if next, err = s.deliverDue(ctx, levels); err != nil && ctx.Err() == nil {
@@ -130,7 +124,6 @@ func (s *Service) Lead(ctx context.Context) {
 				s.opts.Logger.Error("consumer and delay offsets not saved; will retry", "err", err)
 			}
 		}
-		timer.Reset(max(next, time.Millisecond))
 	}
 }
 

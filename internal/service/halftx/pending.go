@@ -23,7 +23,7 @@ func (e *Engine) fromProgress(logger *slog.Logger) *Engine {
 // current returns an engine that has read both topics. An engine that nobody has used stays unused, because it would start to
 // move the progress, which a replica gets from its master.
 func (e *Engine) current() (*Engine, error) {
-	if !e.set.isLoaded() {
+	if !e.set.loaded.Load() {
 		e = e.fromProgress(e.logger)
 	}
 	return e, e.refresh()

@@ -65,7 +65,7 @@ func (e *Engine) read() error {
 		}
 		e.set.readOp(at, numbers, u.PhysicalOffset)
 	}
-	e.set.setLoaded()
+	e.set.loaded.Store(true)
 	return nil
 }
 
@@ -129,7 +129,7 @@ func (e *Engine) first(topic string) int64 {
 func (e *Engine) Save() error {
 	e.reading.Lock()
 	defer e.reading.Unlock()
-	if !e.set.isLoaded() || e.provisional.Load() {
+	if !e.set.loaded.Load() || e.provisional.Load() {
 		return nil
 	}
 	if err := e.read(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
@@ -28,8 +29,8 @@ func newHalf(res change.Result, m *message.Message) halves.Half {
 // halfSet keeps the open transactions of a running store up to date. The engine records its own writes at once, and skips them
 // when it later reads the two topics in order.
 type halfSet struct {
-	mu       sync.Mutex // guards all below
-	loaded   bool       // both topics have been read once
+	loaded   atomic.Bool // both topics have been read once
+	mu       sync.Mutex  // guards all below
 	open     *halves.Set
 	ends     map[int64]change.Result // by number: outcomes that lack their op messages
 	readHalf int64                   // next queue offset of the half topic to read
@@ -55,7 +56,8 @@ func (s *halfSet) restart(from halves.Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open, s.ends, s.ownHalf, s.ownOps = halves.NewSet(), map[int64]change.Result{}, map[int64]struct{}{}, map[int64]int64{}
-	s.loaded, s.readHalf, s.readOps, s.buckets, s.unreadable = false, from.Half, from.Op, nil, nil
+	s.readHalf, s.readOps, s.buckets, s.unreadable = from.Half, from.Op, nil, nil
+	s.loaded.Store(false)
 }
 
 // put records a half message that was just stored.
@@ -285,16 +287,4 @@ func (s *halfSet) outcomes() map[int64]change.Result {
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.ends, func(number int64, _ change.Result) bool { return s.open.Get(number) == nil }) // a copy has replaced it
 	return maps.Clone(s.ends)
-}
-
-func (s *halfSet) setLoaded() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.loaded = true
-}
-
-func (s *halfSet) isLoaded() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.loaded
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -52,14 +53,8 @@ func ParseIdentity(content []byte) (id Identity, _ error) {
 }
 
 func isID(text string) bool {
-	for _, c := range []byte(text) {
-		letter := 'a' <= c|0x20 && c|0x20 <= 'z'
-		digit := '0' <= c && c <= '9'
-		if !letter && !digit {
-			return false
-		}
-	}
-	return len(text) > 0 && len(text) <= 64
+	const lettersAndDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+	return len(text) > 0 && len(text) <= 64 && strings.Trim(text, lettersAndDigits) == ""
 }
 
 // Encode returns the content of the file.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -22,9 +23,6 @@ type progress struct {
 	next    int64   // queue offset of the next record
 	damaged []int64 // queue offsets of the records that were unreadable
 }
-
-// readUnit is a method of reader.Reader.
-type readUnit func(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error)
 
 // Open reads the files and the log after recovery. It returns a text for each kind of loss that it has found.
 func (k *Service) Open() (warnings []string, err error) {
@@ -105,7 +103,7 @@ func (k *Service) reload() (missed int64, err error) {
 }
 
 // advance applies the queued records before a physical offset to a table that nobody else uses.
-func (k *Service) advance(table *catalog.Table, upTo int64, read readUnit) (p progress, err error) {
+func (k *Service) advance(table *catalog.Table, upTo int64, read reader.ReadFunc) (p progress, err error) {
 	if q := k.queue(); q != nil {
 		if p.next, err = q.MinFor(table.Last.At + 1); err != nil {
 			return p, err
@@ -121,7 +119,7 @@ func (k *Service) advance(table *catalog.Table, upTo int64, read readUnit) (p pr
 }
 
 // read visits the queued records from p on, up to a physical offset.
-func (k *Service) read(p *progress, upTo int64, read readUnit, visit func(catalog.Record)) error {
+func (k *Service) read(p *progress, upTo int64, read reader.ReadFunc, visit func(catalog.Record)) error {
 	rd := k.store.Reader()
 	first, end := rd.QueueBounds(names.CatalogTopic, 0)
 	for p.upTo, p.next = upTo, max(p.next, first); p.next < end; p.next++ {

@@ -1,6 +1,10 @@
 package retention
 
-import "context"
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
+)
 
 // Rules returns the rules in force, which must not be changed. They stay the same while the turn is held.
 func (r *Retainer) Rules() *Rules { return r.rules.Load() }
@@ -20,10 +24,7 @@ func (r *Retainer) Change(ctx context.Context, rules *Rules, settle func(old *Ru
 		}
 		r.measure(true)
 		r.applyRefuseRatio()
-		select {
-		case r.changed <- struct{}{}:
-		default:
-		}
+		wait.Signal(r.changed)
 		return nil
 	})
 }

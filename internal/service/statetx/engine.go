@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -54,10 +55,7 @@ func (e *Engine) Prepare(ctx context.Context, m message.Message, p change.Promis
 	res, err := e.store.Encoder().Append(ctx, e.store, &m, e.numbers, p)
 	if file := res.QueueOffset / e.perFile(); res.Size > 0 && file > e.lastFile.Load() {
 		e.lastFile.Store(file)
-		select {
-		case e.began <- struct{}{}:
-		default:
-		}
+		wait.Signal(e.began)
 	}
 	return res, err
 }

@@ -1,7 +1,6 @@
 package timer
 
 import (
-	"crypto/rand"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -141,9 +140,4 @@ func (s *Service) addKey(p *properties) {
 		text[2*i], text[2*i+1] = digits[b>>4], digits[b&15]
 	}
 	p.add(message.PropertyUniqueKey, borrow(text[:]))
-}
-
-func randomPrefix() (prefix [8]byte) {
-	_, _ = rand.Read(prefix[:]) // it never fails
-	return prefix
 }

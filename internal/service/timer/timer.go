@@ -2,6 +2,7 @@ package timer
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -67,7 +68,8 @@ type Service struct {
 // New returns the service of a store.
 func New(store service.Store, o Options) *Service {
 	s := &Service{store: store, opts: o, turn: service.NewTurn(), source: store.Reader().Source()}
-	s.keyPrefix, s.pass.Service = randomPrefix(), s
+	s.pass.Service = s
+	_, _ = rand.Read(s.keyPrefix[:]) // it never fails
 	return s
 }
 

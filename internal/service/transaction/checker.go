@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // ErrNoProducer is what CheckOptions.Check returns when nobody can be asked now.
@@ -111,18 +112,11 @@ func (c *Checker) Lead(ctx context.Context, rounds Rounds) {
 	if c.Check == nil {
 		return
 	}
-	timer := time.NewTimer(c.Every)
-	defer timer.Stop()
 	defer c.question.end()
 	for ctx.Err() == nil {
 		next := rounds.RunDue(ctx, time.Now())
 		c.question.end()
-		timer.Reset(max(time.Millisecond, time.Until(next)))
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		case <-rounds.Wake():
-		}
+		wait.Until(ctx, rounds.Wake(), max(time.Millisecond, time.Until(next)))
 	}
 }
 
@@ -161,14 +155,13 @@ func (c *Checker) Count(r *CheckRun) {
 		s.Limited++
 	}
 	c.mu.Unlock()
-	log := c.Logger
 	if r.Err == nil {
 		delete(c.logged, r.File)
 	} else {
 		c.WarnOnce(r.File, "transaction checks ended early; will retry", "file", r.File, "err", r.Err)
 	}
 	if r.Open > 0 {
-		log.Info("transactions checked", "file", r.File, "open", r.Open, "walked", r.Walked, "total", r.Total, "asked", r.Asked,
+		c.Logger.Info("transactions checked", "file", r.File, "open", r.Open, "walked", r.Walked, "total", r.Total, "asked", r.Asked,
 			"orphans", r.Orphans, "noProducer", r.NoAnswer, "failed", r.Failed, "gaveUp", r.GaveUp)
 	}
 }

@@ -5,16 +5,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
-// LogShape keeps the name that the public methods of [Deriver] have for this type.
-type LogShape = ends.LogShape
-
-// Tail does the same.
-type Tail = ends.Tail
-
 // Shape returns the shape of the log, as far as the deriver knows it.
-func (d *Deriver) Shape() LogShape {
+func (d *Deriver) Shape() ends.LogShape {
 	if d.Log == nil {
-		return LogShape{}
+		return ends.LogShape{}
 	}
 	return d.Log()
 }
@@ -34,7 +28,7 @@ func (d *Deriver) AppendUnit(q *consumequeue.Queue, at int64, u consumequeue.Uni
 }
 
 // TailOf returns how a queue should end whose units are those before end. Its offsets before next were given out.
-func (d *Deriver) TailOf(q *consumequeue.Queue, end, next int64) (Tail, error) {
+func (d *Deriver) TailOf(q *consumequeue.Queue, end, next int64) (ends.Tail, error) {
 	from, before, err := ends.LastMessage(q, end)
 	return ends.FillerRun{Topic: q.Topic(), Before: before}.Tail(from, next, d.ReadTo[q.Topic()][q.ID()], d.Shape()), err
 }

@@ -24,10 +24,9 @@ const (
 	StateTableDir  = layout.StateTable
 	RedoLogDir     = layout.RedoLog
 	CheckpointFile = layout.Checkpoint
-	ImportDir      = layout.Import // holds an unfinished import
 )
 
-// ErrImportUnfinished means that a directory contains [ImportDir].
+// ErrImportUnfinished means that a directory contains [layout.Import].
 var ErrImportUnfinished = errors.New("an import into this directory did not finish: run the same import again")
 
 // ErrRestoreUnfinished means that a directory contains [layout.Restore].
@@ -48,8 +47,9 @@ type Identity struct {
 	IndexSlots, IndexEntries           int32 // 0 if unknown
 	IndexFile                          string
 
-	seen          evidence
-	queueDatabase string // the folder, if RocksDB is set
+	QueueDatabase string // the folder of the database, if RocksDB is set
+
+	seen evidence
 }
 
 // Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's marker nor any

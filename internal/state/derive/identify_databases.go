@@ -2,7 +2,6 @@ package derive
 
 import (
 	"bytes"
-	"cmp"
 	"io/fs"
 	"path"
 	"slices"
@@ -20,15 +19,12 @@ func (id *Identity) findDatabases(fsys mappedfile.FS, root []fs.DirEntry) {
 		switch {
 		case !slices.ContainsFunc(listed[path.Dir(db.Name)], func(e fs.DirEntry) bool { return e.Name() == path.Base(db.Name) }):
 		case db.Holds == layout.OfQueues && isRocksDB(fsys, db.Name):
-			id.RocksDB, id.queueDatabase = true, db.Name
+			id.RocksDB, id.QueueDatabase = true, db.Name
 		case db.Holds == layout.OfSettings && isRocksDB(fsys, db.Name):
 			id.RocksDBConfig = db.Name
 		}
 	}
 }
-
-// QueueDatabase returns the folder of the database that Identity.RocksDB reports.
-func QueueDatabase(id *Identity) string { return cmp.Or(id.queueDatabase, QueueDir) }
 
 // isRocksDB reports whether a directory is a RocksDB database: its file CURRENT names a manifest.
 func isRocksDB(fsys mappedfile.FS, dir string) bool {

@@ -46,7 +46,7 @@ const (
 // the folders that form one log together. Folders that repeat a segment are copies, and each is an element of its own.
 func findMisplacedLogs(fsys mappedfile.FS) [][]string {
 	// The last two hold records too, but never the log.
-	skip := []string{QueueDir, ExtensionDir, BatchQueueDir, path.Dir(StateTableDir), layout.Compaction, LostAndFound, OwnLostAndFound}
+	skip := []string{QueueDir, ExtensionDir, BatchQueueDir, path.Dir(StateTableDir), layout.Compaction, layout.LostAndFound, layout.OwnLostAndFound}
 	var found [][]string
 	var folders []os.FileInfo
 	starts, disjoint := make(map[int64]bool), true

@@ -35,7 +35,7 @@ type Deriver struct {
 	// ReadTo holds the highest offset that a group has stored for each queue.
 	ReadTo NextOffsets
 	// Log, if not nil, returns the current shape of the commit log. Recovery sets it.
-	Log func() LogShape
+	Log func() ends.LogShape
 	// Claimed, if not nil, reports whether a unit points to a record of another queue that claims it. Recovery sets it.
 	Claimed func(q *consumequeue.Queue, u consumequeue.Unit) bool
 

@@ -18,11 +18,8 @@ import (
 
 // The journal of a repair is KeepDir/JournalPrefix<number>/JournalFile.
 const (
-	LostAndFound  = layout.LostAndFound
 	JournalPrefix = "repair."
 	JournalFile   = "journal.json"
-	// OwnLostAndFound is used instead of a LostAndFound that belongs to root.
-	OwnLostAndFound = layout.OwnLostAndFound
 	// OpenedFile beside a journal says that an earlier release has opened the store for writing while the repair was unfinished.
 	OpenedFile = "opened"
 )
@@ -33,27 +30,27 @@ func KeepDir(fsys mappedfile.FS) string {
 	ofRoot, otherOwner := false, false
 	for _, e := range entries {
 		switch info, err := e.Info(); {
-		case e.Name() == OwnLostAndFound:
-			return OwnLostAndFound
+		case e.Name() == layout.OwnLostAndFound:
+			return layout.OwnLostAndFound
 		case err != nil:
-		case e.Name() == LostAndFound:
+		case e.Name() == layout.LostAndFound:
 			ofRoot = volume.OwnedByRoot(info)
 		case !volume.OwnedByRoot(info):
 			otherOwner = true
 		}
 	}
 	ofVolume := ofRoot && otherOwner
-	if _, err := fsys.ReadDir(LostAndFound); ofVolume || errors.Is(err, fs.ErrPermission) {
-		return OwnLostAndFound
+	if _, err := fsys.ReadDir(layout.LostAndFound); ofVolume || errors.Is(err, fs.ErrPermission) {
+		return layout.OwnLostAndFound
 	}
-	return LostAndFound
+	return layout.LostAndFound
 }
 
-// JournalDirs returns the paths that may be folders of journals. It skips a LostAndFound that it may not read.
+// JournalDirs returns the paths that may be folders of journals. It skips a layout.LostAndFound that it may not read.
 func JournalDirs(fsys mappedfile.FS) (dirs []string, failed error) {
-	for _, keep := range []string{LostAndFound, OwnLostAndFound} {
+	for _, keep := range []string{layout.LostAndFound, layout.OwnLostAndFound} {
 		entries, err := fsys.ReadDir(keep)
-		if ofVolume := keep == LostAndFound && errors.Is(err, fs.ErrPermission); !ofVolume && !errors.Is(err, fs.ErrNotExist) {
+		if ofVolume := keep == layout.LostAndFound && errors.Is(err, fs.ErrPermission); !ofVolume && !errors.Is(err, fs.ErrNotExist) {
 			failed = errors.Join(failed, err)
 		}
 		for _, e := range entries {
@@ -144,16 +141,10 @@ func stopBefore(s ownfile.CleanStop, at int64) *ownfile.CleanStop {
 	return &s
 }
 
-// TimerSourceFile is a rebuild's copy of the timer checkpoint that it read. It shows a swap whether the timer has run since.
-const TimerSourceFile = layout.TimerSource
-
-// EraseJournal exists while the verb erase has blanked only some copies of its messages.
-const EraseJournal = layout.EraseJournal
-
 // SyncErased makes the renames of an interrupted erase durable. A power cut could otherwise bring back an old segment,
 // without the records that were appended since.
 func SyncErased(fsys mappedfile.FS) error {
-	if erasing, err := safefile.Exists(fsys, EraseJournal); !erasing || err != nil {
+	if erasing, err := safefile.Exists(fsys, layout.EraseJournal); !erasing || err != nil {
 		return err
 	}
 	return SyncDirs(fsys, CommitLogDir, IndexDir)

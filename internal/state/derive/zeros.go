@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// sectorSize is the smallest unit that a disk writes atomically.
-const sectorSize = 512
+// SectorSize is the smallest unit that a disk writes atomically.
+const SectorSize = 512
 
 // ZeroRules tell legal zeros in a record's properties from a sector that was never written. Our records with such zeros
 // carry a CRC property, which decides. The rules are for the records of RocketMQ and of earlier releases.
@@ -104,12 +104,12 @@ func isLast(s commitlog.Scanner) bool { return !s.Next() && s.Ending() == commit
 func lostSectors(from, to, end int64) bool {
 	switch {
 	case to == end:
-		return from%sectorSize == 0
-	case to%sectorSize != 0 || to-from < sectorSize:
+		return from%SectorSize == 0
+	case to%SectorSize != 0 || to-from < SectorSize:
 		return false
 	}
 	// If the sector held the start of our CRC property, legal zeros may precede it.
-	return from%sectorSize == 0 || end-to <= int64(commitlog.PropertyCRCSize)
+	return from%SectorSize == 0 || end-to <= int64(commitlog.PropertyCRCSize)
 }
 
 // minUnwritten is the number of trailing zeros that marks a sector as unwritten. Only a body can have that many in a row.
@@ -123,11 +123,11 @@ func HasUnwrittenSector(b []byte, from, next, size int64) bool {
 	for n < int64(len(b)) && b[n] == 0 { // the sector may reach into the size of the next good record
 		n++
 	}
-	for end := sectorSize - from%sectorSize; end <= n; end += sectorSize {
+	for end := SectorSize - from%SectorSize; end <= n; end += SectorSize {
 		if mappedfile.AllZero(b[max(0, end-minUnwritten):end]) {
 			return true
 		}
 	}
 	// The last sector of a file may be short.
-	return from+n == size && mappedfile.AllZero(b[max(0, size-1-(size-1)%sectorSize-from):])
+	return from+n == size && mappedfile.AllZero(b[max(0, size-1-(size-1)%SectorSize-from):])
 }

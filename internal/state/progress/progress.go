@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -149,10 +150,7 @@ func (p *Tables) SaveBeforePut() {
 // MarkUnsaved asks for a save.
 func (p *Tables) MarkUnsaved() {
 	if !p.unsaved.Swap(true) {
-		select {
-		case p.changed <- struct{}{}:
-		default:
-		}
+		wait.Signal(p.changed)
 	}
 }
 

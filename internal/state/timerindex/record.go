@@ -2,9 +2,9 @@ package timerindex
 
 import (
 	"bytes"
-	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -153,10 +153,4 @@ func CutProperty(list []byte) (name, value, rest []byte) {
 }
 
 // number returns a decimal number of 0 or more, or -1.
-func number(text []byte) int64 {
-	n, err := strconv.ParseInt(string(text), 10, 64)
-	if err != nil || n < 0 {
-		return -1
-	}
-	return n
-}
+func number(text []byte) int64 { return derive.ParseCount(string(text)) }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 const (
@@ -40,12 +42,8 @@ func Flush(logger *slog.Logger) {
 	h.queue.mu.Lock()
 	emptied := h.queue.emptied
 	h.queue.mu.Unlock()
-	if emptied == nil {
-		return
-	}
-	select {
-	case <-emptied:
-	case <-time.After(flushWithin):
+	if emptied != nil {
+		wait.Until(context.Background(), emptied, flushWithin)
 	}
 }
 

@@ -21,3 +21,11 @@ func Until(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// Signal leaves a token in a channel with room for one. It never blocks: a token that is already there wakes the reader too.
+func Signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -187,7 +187,7 @@ func (h *history) checkLostAndFound(o *rocketstore.Options, before map[string]st
 	}
 	var aside strings.Builder
 	for name, b := range after {
-		if strings.HasPrefix(name, derive.LostAndFound) {
+		if strings.HasPrefix(name, layout.LostAndFound) {
 			aside.WriteString(b)
 		}
 	}

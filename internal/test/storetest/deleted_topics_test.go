@@ -72,7 +72,7 @@ func (s alarms) traces() (folders, queues int) {
 		}
 	}
 	walk(".")
-	for q := range (*assembly.Store)(s.Store).Reader().AllQueues() {
+	for q := range (*assembly.Store)(s.Store).Queues().All() {
 		queues += strings.Count(q.Topic(), "Inbox")
 	}
 	return folders, queues

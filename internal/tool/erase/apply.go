@@ -57,7 +57,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
-	return safefile.Remove(p.fsys, derive.EraseJournal)
+	return safefile.Remove(p.fsys, layout.EraseJournal)
 }
 
 // dropIndexChecksum removes the checksum of the last index file from the store's marker.

@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -91,7 +90,7 @@ func TestAPowerCutAtEveryStep(t *testing.T) {
 			}
 			seen = append(seen, files)
 			require.Subset(t, []int{0, 3}, changed(t, before, logOf(t, files)))
-			if journal := files[derive.EraseJournal]; journal != nil {
+			if journal := files[layout.EraseJournal]; journal != nil {
 				require.NotContains(t, string(journal.Data), "alice")
 				require.Contains(t, findingsOf(t, files), finding.Kind("unfinished erase"))
 			}

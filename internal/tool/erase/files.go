@@ -30,7 +30,7 @@ const (
 	inLog        area = "stale"
 	inCompaction area = "compaction"
 	inTiered     area = "tiered"
-	inLost       area = derive.LostAndFound
+	inLost       area = layout.LostAndFound
 	elsewhere    area = "" // searched, but never changed
 )
 
@@ -54,7 +54,7 @@ func (f *file) isLive(in *piece) bool {
 
 func areaOf(name string) area {
 	switch top, _, _ := strings.Cut(name, "/"); {
-	case top == derive.LostAndFound || top == derive.OwnLostAndFound:
+	case top == layout.LostAndFound || top == layout.OwnLostAndFound:
 		return inLost
 	case top == path.Dir(name) && (top == derive.CommitLogDir || derive.IsNumberedLogFolder(top)):
 		return inLog
@@ -98,7 +98,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 			switch {
 			case err != nil:
 				return err
-			case name == derive.CommitLogDir, name == recovery.LockFile, name == layout.Reserve, strings.HasPrefix(name, derive.EraseJournal), holdsOnlyNumbers(name):
+			case name == derive.CommitLogDir, name == recovery.LockFile, name == layout.Reserve, strings.HasPrefix(name, layout.EraseJournal), holdsOnlyNumbers(name):
 			case strings.HasPrefix(e.Name(), layout.AsidePrefix) && strings.Count(name, "/") < 2: // Apply removes it
 			case e.IsDir():
 				dirs = append(dirs, name)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/codec"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -33,7 +32,7 @@ type journal struct {
 
 // loadJournal reads the journal of an interrupted run, or returns a new one.
 func loadJournal(fsys mappedfile.FS) (j *journal, found bool, err error) {
-	b, err := safefile.Read(fsys, derive.EraseJournal, layout.Limit(derive.EraseJournal))
+	b, err := safefile.Read(fsys, layout.EraseJournal, layout.Limit(layout.EraseJournal))
 	if errors.Is(err, fs.ErrNotExist) {
 		return &journal{Version: journalVersion, Salt: []byte(rand.Text()), Pieces: map[uint64]bool{}}, false, nil
 	}
@@ -41,7 +40,7 @@ func loadJournal(fsys mappedfile.FS) (j *journal, found bool, err error) {
 		return nil, false, err
 	}
 	if j, err = decodeJournal(b); err != nil {
-		return nil, false, &mappedfile.CorruptError{File: derive.EraseJournal, Err: fmt.Errorf(
+		return nil, false, &mappedfile.CorruptError{File: layout.EraseJournal, Err: fmt.Errorf(
 			"%w: delete this file, and erase again with an expression that matches every copy", err)}
 	}
 	return j, true, nil
@@ -68,11 +67,11 @@ func (j *journal) save(fsys mappedfile.FS) error {
 		return err
 	}
 	b = codec.AppendCRC(b, 0)
-	if err := safefile.CheckSize(derive.EraseJournal, b, layout.Limit(derive.EraseJournal)); err != nil {
+	if err := safefile.CheckSize(layout.EraseJournal, b, layout.Limit(layout.EraseJournal)); err != nil {
 		return fmt.Errorf("%w: erase fewer messages at once", err)
 	}
-	if err := safefile.MakeDirs(fsys, 0o750, path.Dir(derive.EraseJournal)); err != nil {
+	if err := safefile.MakeDirs(fsys, 0o750, path.Dir(layout.EraseJournal)); err != nil {
 		return err
 	}
-	return safefile.Replace(fsys, derive.EraseJournal, b, 0o640)
+	return safefile.Replace(fsys, layout.EraseJournal, b, 0o640)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	rebuilder "github.com/rocketstore/rocketstore/internal/forensics/rebuild"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -53,7 +53,7 @@ func tree(t *testing.T, fsys mappedfile.FS, dir string, into map[string]string) 
 	for _, e := range entries {
 		name := path.Join(dir, e.Name())
 		switch {
-		case name == recovery.LockFile || strings.HasPrefix(name, derive.LostAndFound):
+		case name == recovery.LockFile || strings.HasPrefix(name, layout.LostAndFound):
 		case e.IsDir():
 			tree(t, fsys, name, into)
 		default:
@@ -207,7 +207,7 @@ func TestAnUnfinishedRepairKeepsOthersAway(t *testing.T) {
 	r := open(t, dir)
 	_, err := r.Cut(t.Context(), place(t, dir, "GoldenNormal", 3))
 	require.NoError(t, err)
-	name := path.Join(dir, derive.LostAndFound, "repair.1", "journal.json")
+	name := path.Join(dir, layout.LostAndFound, "repair.1", "journal.json")
 	b, err := os.ReadFile(name)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(name, []byte(strings.Replace(string(b), `"done"`, `"begun"`, 1)), 0o600))

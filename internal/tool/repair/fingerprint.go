@@ -12,7 +12,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
@@ -86,7 +85,7 @@ func fingerprint(fsys mappedfile.FS, ignores func(name string) bool) (string, er
 			return nil
 		case err != nil || name == ".":
 			return err
-		case name == derive.LostAndFound, name == derive.OwnLostAndFound, name == recovery.LockFile, name == layout.Reserve, name == compactlog.OwnRoot,
+		case name == layout.LostAndFound, name == layout.OwnLostAndFound, name == recovery.LockFile, name == layout.Reserve, name == compactlog.OwnRoot,
 			strings.HasPrefix(e.Name(), "."):
 			if e.IsDir() {
 				return fs.SkipDir

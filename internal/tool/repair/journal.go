@@ -102,7 +102,7 @@ type Journal struct {
 
 // Dir returns the journal's folder in the store.
 func (j *Journal) Dir() string {
-	return path.Join(cmp.Or(j.keepDir, derive.LostAndFound), journalPrefix+strconv.Itoa(j.Number))
+	return path.Join(cmp.Or(j.keepDir, layout.LostAndFound), journalPrefix+strconv.Itoa(j.Number))
 }
 
 const (

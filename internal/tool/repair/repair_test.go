@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	rebuilder "github.com/rocketstore/rocketstore/internal/forensics/rebuild"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -47,7 +47,7 @@ func content(t testing.TB, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for name, s := range golden.Snapshot(t, dir) {
-		if name != recovery.LockFile && !strings.HasPrefix(name, derive.LostAndFound) && s.Hash != "" {
+		if name != recovery.LockFile && !strings.HasPrefix(name, layout.LostAndFound) && s.Hash != "" {
 			all[name] = s.Hash
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	rebuilder "github.com/rocketstore/rocketstore/internal/forensics/rebuild"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/largestore"
@@ -76,7 +76,7 @@ func TestSwapRefusesAnObstacleBeforeItChangesAnything(t *testing.T) {
 				_, err := r.Swap(t.Context(), made)
 				require.ErrorContains(t, err, o.name+": "+o.kind+" is in the way")
 			}
-			require.NoDirExists(t, filepath.Join(dir, derive.LostAndFound))
+			require.NoDirExists(t, filepath.Join(dir, layout.LostAndFound))
 			require.FileExists(t, filepath.Join(dir, "consumequeue/Topic0/1/00000000000000000000"))
 
 			require.NoError(t, os.Remove(at))
@@ -99,7 +99,7 @@ func TestASwapThatStopsBeforeItsFirstStepLeavesNothing(t *testing.T) {
 	}))
 	require.ErrorIs(t, err, context.Canceled)
 	require.ErrorContains(t, err, "nothing was changed")
-	require.NoDirExists(t, filepath.Join(dir, derive.LostAndFound, "repair.1"))
+	require.NoDirExists(t, filepath.Join(dir, layout.LostAndFound, "repair.1"))
 }
 
 func TestCheckAndRecoveryNameAnUnfinishedRepair(t *testing.T) {

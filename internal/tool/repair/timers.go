@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -73,7 +74,7 @@ func (p *plan) lowerTimerOffset() {
 // checkpoint since the rebuild.
 func (p *plan) swapTimers(made mappedfile.FS) (outdated bool, err error) {
 	source := make([]byte, timerlog.CheckpointSize)
-	err = derive.ReadPadded(made, derive.TimerSourceFile, source, 0)
+	err = derive.ReadPadded(made, layout.TimerSource, source, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

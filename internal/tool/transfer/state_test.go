@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -383,7 +384,7 @@ func TestTheStateLeavesOutATopicThatRocketMQHasDeleted(t *testing.T) {
 func TestTheStateOfAHalfRepairedStoreIsReported(t *testing.T) {
 	dir := golden.TempDir(t)
 	using(t, dir, func(*rocketstore.Store) {})
-	journal := filepath.Join(dir, derive.LostAndFound, derive.JournalPrefix+"1")
+	journal := filepath.Join(dir, layout.LostAndFound, derive.JournalPrefix+"1")
 	require.NoError(t, os.MkdirAll(journal, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(journal, derive.JournalFile), []byte(`{"state": "begun"}`), 0o600))
 	d, err := read.Open(os.DirFS(dir))

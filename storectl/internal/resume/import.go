@@ -12,8 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/engine/workdir"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -40,7 +40,7 @@ type Import struct {
 // OpenImport prepares a directory that is missing, empty, or holds an unfinished import with the same options.
 func OpenImport(dir string, o *rocketstore.Options) (t *Import, err error) {
 	t = &Import{dir: dir}
-	work := filepath.Join(dir, derive.ImportDir)
+	work := filepath.Join(dir, layout.Import)
 	if !exists(work) {
 		if names, err := volume.List(os.ReadDir, dir); err == nil && len(names) > 0 {
 			return nil, t.NotEmpty()
@@ -92,7 +92,7 @@ func (t *Import) takeBack() error {
 	if err != nil {
 		return err
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == derive.ImportDir || t.holdsLog(e.Name()) })
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == layout.Import || t.holdsLog(e.Name()) })
 	if len(entries) > 0 && !exists(t.File(movingFile)) {
 		return t.NotEmpty()
 	}
@@ -128,13 +128,13 @@ func (t *Import) Publish() error {
 	if err := moveEntries(entries, t.Result(), t.dir); err != nil {
 		return err
 	}
-	const done = derive.ImportDir + ".done" // unlike a removal, a rename cannot stop halfway
+	const done = layout.Import + ".done" // unlike a removal, a rename cannot stop halfway
 	return newdir.In(t.dir, func(fsys mappedfile.FS) error {
 		return newdir.Finish(fsys, ".", func() error {
 			if err := t.Close(); err != nil {
 				return err
 			}
-			if err := fsys.Rename(derive.ImportDir, done); err != nil {
+			if err := fsys.Rename(layout.Import, done); err != nil {
 				return err
 			}
 			return os.RemoveAll(filepath.Join(t.dir, done))
