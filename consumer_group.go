@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/service/groups"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -123,7 +124,7 @@ func (g ConsumerGroup) Redrive(ctx context.Context, topic string) (n int64, _ er
 // DropOrder gives up the order that the group's work queue has in a topic, also that of a FIFO topic. Its jobs then come in any
 // order, until the queue is opened with an order again. The queue must be closed.
 func (g ConsumerGroup) DropOrder(ctx context.Context, topic string) error {
-	return g.changeIn(ctx, "drop the order of", topic, func() error { return g.store.core().Jobs().DropOrder(ctx, g.in(topic)) })
+	return g.changeIn(ctx, "drop the order of", topic, func() error { return admin.DropOrder(ctx, g.store.core().Jobs(), g.in(topic)) })
 }
 
 // Delete removes the group's offsets, jobs and retries in all topics, and then its settings. Its dead letters stay.

@@ -60,7 +60,8 @@ func TestAnExportAfterASkipKeepsEachJob(t *testing.T) {
 			r.options.FS = r.disk
 			r.ahead.Store(stopped - time.Now().UnixMilli())
 			harms["repair skip"](r, &record)
-			if warning := r.move(); holdsJobs {
+			warning := r.move()
+			if holdsJobs {
 				require.ErrorContains(r, warning, "goes back to its oldest message", what)
 			}
 			r.start()

@@ -41,7 +41,7 @@ type Job struct {
 func (j *Job) set(d *jobs.Delivery, receipt string) {
 	original := d.Original()
 	j.id, j.lease, j.message = ID(original.ID()), d.Lease, d.Message
-	j.Message, j.Attempt, j.LastError, j.Receipt = &j.message, d.Attempt, d.LastError(), receipt
+	j.Message, j.Attempt, j.LastError, j.Receipt = &j.message, d.Attempt, d.LastError, receipt
 	j.Offset, j.StoreTime = original.Offset, time.UnixMilli(original.StoreTime)
 }
 

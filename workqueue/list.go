@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -20,14 +20,14 @@ type State int
 const (
 	// Unread jobs have used no attempt, and wait only for a worker or behind their keys. They include the messages that a
 	// filter has yet to pass over.
-	Unread = State(jobs.Unread)
+	Unread = State(admin.Unread)
 	// Running jobs are with a worker, or were at a crash, and their invisible time is not over.
-	Running = State(jobs.Running)
+	Running = State(admin.Running)
 	// Retrying jobs have failed or timed out, or wait for the end of a Postpone. Without an order, a job that was given back
 	// may stay Retrying until a worker takes it.
-	Retrying = State(jobs.Retrying)
+	Retrying = State(admin.Retrying)
 	// Dead jobs are the dead letters that were neither redriven nor cancelled.
-	Dead = State(jobs.Dead)
+	Dead = State(admin.Dead)
 )
 
 var stateNames = [...]string{Unread: "unread", Running: "running", Retrying: "retrying", Dead: "dead"}
@@ -72,7 +72,7 @@ func (q *Queue) List(ctx context.Context, s State) iter.Seq2[Info, error] {
 		if s == Running {
 			stuck = q.late.stuck()
 		}
-		for listed, err := range q.core.List(ctx, jobs.Standing(s)) {
+		for listed, err := range admin.List(ctx, q.core, admin.Standing(s)) {
 			info := infoOf(listed)
 			if i := slices.IndexFunc(stuck, func(h *lateHandler) bool { return h.id == info.ID }); i >= 0 && err == nil {
 				stuck[i].describe(&info)
@@ -94,11 +94,11 @@ func (q *Queue) List(ctx context.Context, s State) iter.Seq2[Info, error] {
 }
 
 // infoOf converts a listed job, which may be nil.
-func infoOf(l *jobs.Listed) (info Info) {
+func infoOf(l *admin.Listed) (info Info) {
 	if l == nil {
 		return info
 	}
-	info = Info{ID: ID(l.ID), Attempt: l.Attempts, LastError: l.LastError(), Message: &l.Message}
+	info = Info{ID: ID(l.ID), Attempt: l.Attempts, LastError: l.LastError, Message: &l.Message}
 	if l.Due != 0 {
 		info.Due = time.UnixMilli(l.Due)
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -104,7 +104,7 @@ func (r *rig) listedRetryTopics() (all []string) {
 
 // groupsInMemory returns the size of the group table.
 func (r *rig) groupsInMemory() (n int) {
-	r.ok((*assembly.Store)(r.store).Jobs().Survey(r.ctx, func(s *jobs.Survey) error {
+	r.ok(admin.Look(r.ctx, (*assembly.Store)(r.store).Jobs(), func(s *admin.Survey) error {
 		n = len(s.Marked())
 		return nil
 	}))

@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -361,7 +362,7 @@ func TestARepeatedOrderedRequestGetsItsJobsAgain(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.openStore()
 		r.put(0, "a", "b")
-		q, err := (*assembly.Store)(r.store).Jobs().Open(topic, group, jobs.Config{MaxAttempts: func() int { return 3 }, Order: jobs.InRuns})
+		q, err := (*assembly.Store)(r.store).Jobs().Open(topic, group, jobs.Config{MaxAttempts: func() int { return 3 }, Order: board.InRuns})
 		r.ok(err)
 		request := &jobs.Request{Max: 8, Invisible: time.Minute, AttemptID: "one"}
 		lost, err := q.Receive(r.ctx, request, nil)

@@ -19,6 +19,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -31,7 +33,7 @@ var (
 	// ErrInUse reports that the store already has an open queue for this topic and group.
 	ErrInUse = jobs.ErrInUse
 	// ErrNotWaiting reports that [Queue.RetryNow] has found its job unread or running.
-	ErrNotWaiting = jobs.ErrNotWaiting
+	ErrNotWaiting = admin.ErrNotWaiting
 )
 
 // Options configure a [Queue]. The zero value, and nil, mean the defaults below.
@@ -68,14 +70,14 @@ type Options struct {
 	Cluster, BrokerName string
 }
 
-func (o *Options) order() jobs.Order {
+func (o *Options) order() board.Order {
 	switch {
 	case o.Ordered:
-		return jobs.ByQueue
+		return board.ByQueue
 	case o.OrderByKey:
-		return jobs.ByKey
+		return board.ByKey
 	}
-	return jobs.Unordered
+	return board.Unordered
 }
 
 // Queue is one consumer group's work on all queues of one topic.
@@ -118,7 +120,7 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	q = &Queue{
 		topic:   topic,
 		request: jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second), Resumable: true},
-		logger:  service.Logger().With("topic", topic, "group", group),
+		logger:  service.Logger.With("topic", topic, "group", group),
 	}
 	if err := o.setFilters(&q.request); err != nil {
 		return nil, err
@@ -126,7 +128,7 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	q.core, err = service.Open(topic, group, jobs.Config{
 		Attempts: o.MaxAttempts, Order: o.order(), ByPriority: o.Priority, FromEnd: o.FromEnd, Cluster: o.Cluster, Broker: o.BrokerName,
 	})
-	if err == nil && q.core.Order() == jobs.Unordered {
+	if err == nil && q.core.Order() == board.Unordered {
 		q.request.Priority = service.ListedPriority(topic, group, o.Priority)
 	}
 	return q, err

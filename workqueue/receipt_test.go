@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -23,9 +24,9 @@ type remote struct {
 
 func (r *rig) startRemote(bodies ...string) remote {
 	r.openStore()
-	order := jobs.Unordered
+	order := board.Unordered
 	if r.rules.Ordered {
-		order = jobs.InRuns
+		order = board.InRuns
 	}
 	q, err := (*assembly.Store)(r.store).Jobs().Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }, Order: order})
 	r.ok(err)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 )
 
@@ -41,7 +42,7 @@ func ParseID(text string) (ID, error) {
 // waits until that handler returns. Without Run, it waits for the answer, or until the invisible time is over. [Queue.Resume] refuses
 // its receipt, and is no answer.
 func (q *Queue) Cancel(ctx context.Context, id ID) error {
-	if err := q.core.Cancel(ctx, backlog.ID(id)); err != nil {
+	if err := admin.Cancel(ctx, q.core, backlog.ID(id)); err != nil {
 		return fmt.Errorf("cancel job %v: %w", id, err)
 	}
 	return nil
@@ -52,7 +53,7 @@ func (q *Queue) Cancel(ctx context.Context, id ID) error {
 //
 // An unknown or finished job gives [rocketstore.ErrNotFound]. One that is only [Unread] or [Running] gives [ErrNotWaiting].
 func (q *Queue) RetryNow(ctx context.Context, id ID) error {
-	if err := q.core.RetryNow(ctx, backlog.ID(id)); err != nil {
+	if err := admin.RetryNow(ctx, q.core, backlog.ID(id)); err != nil {
 		return fmt.Errorf("retry job %v: %w", id, err)
 	}
 	return nil

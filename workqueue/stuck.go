@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -34,8 +34,8 @@ func taskOf(job *Job) task {
 }
 
 // sharesKey reports whether an order keeps two jobs from running at once.
-func (t task) sharesKey(other task, order jobs.Order) bool {
-	if order == jobs.Unordered || t.queueID != other.queueID {
+func (t task) sharesKey(other task, order board.Order) bool {
+	if order == board.Unordered || t.queueID != other.queueID {
 		return false
 	}
 	if order.IsByQueue() {
@@ -109,7 +109,7 @@ func (l *lateHandlers) remove(h *lateHandler) (wasStuck bool) {
 }
 
 // holderOf returns a late handler that has the key of a job, or nil.
-func (l *lateHandlers) holderOf(t task, order jobs.Order) (holder *lateHandler, stuck bool) {
+func (l *lateHandlers) holderOf(t task, order board.Order) (holder *lateHandler, stuck bool) {
 	if l.count.Load() == 0 {
 		return nil, false
 	}

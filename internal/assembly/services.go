@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/delay"
 	"github.com/rocketstore/rocketstore/internal/service/halftx"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/service/statetx"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
@@ -57,7 +58,7 @@ func (s *opener) createServices() error {
 	s.advancing = s.activity
 	s.createJobs()
 	s.createCompactor()
-	s.services = services{s.compactor, s.removals, s.delays, s.engine, s.batches, s.timers, s.jobs}
+	s.services = services{s.compactor, s.removals, s.delays, s.engine, s.batches, s.timers, s.jobs, admin.Letters{Jobs: s.jobs}}
 	s.createBackup()
 	s.attachRetention()
 	if err := s.attachTiered(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -23,10 +24,13 @@ import (
 func (s *Store) createJobs() {
 	store := serviceStore{s.writer, s}
 	s.groups = groups.New(groupsStore{store}, s.topicTable, s.opts.Logger)
+	tables := listing.New(jobsStore{store}, listing.Options{
+		FS: s.fsys, Reserve: s.reserve, IsDeleted: s.removals.IsDeleted, Lock: s.topicTable, Files: store, EditGroups: s.groups.EditTable,
+	})
 	s.jobs = jobs.New(jobsStore{store}, s.batches, s.opts.Logger, jobs.Options{
-		FS: s.fsys, Removals: s.removals, Hold: s.Mode().Holds() || s.Mode().OnlyReads(), Tables: s.topicTable, Files: store,
+		FS: s.fsys, Removals: s.removals, Hold: s.Mode().Holds() || s.Mode().OnlyReads(), Tables: tables,
 		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Throttle: s.groups.Throttle, RealClock: s.opts.Now == nil, IsCopy: s.isFollower,
-		Advancing: s.advancing, Start: s.groups.Start, EditGroups: s.groups.EditTable,
+		Advancing: s.advancing, Start: s.groups.Start,
 	})
 	s.dispatch.Tails.OnGrowth, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackRemoval
 	s.progress.OnChange = func(topic, group string, id int32) {
@@ -63,7 +67,6 @@ func (s jobsStore) QueuesBackward(topic string) iter.Seq[*consumequeue.Queue] {
 func (s jobsStore) Refusal() error { return s.CheckOpenForWriting() }
 
 func (s jobsStore) KeepsUnconsumed() bool { return s.retention.Rules().KeepUnconsumed }
-
 
 func (s jobsStore) AwaitRoom(ctx context.Context, short *change.RoomError) error {
 	return s.retention.Size.AwaitRoomFor(ctx, short)

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
@@ -124,7 +125,7 @@ func (c *state) listCopies(k pop.Key) {
 
 // listJobs saves what RocketMQ needs to continue a work queue, before the store writes the records. It takes no lock of a topic,
 // because a deletion holds that while it closes the topic's work queues.
-func (c *state) listJobs(l jobs.Listing, first bool) (err error) {
+func (c *state) listJobs(l listing.Listing, first bool) (err error) {
 	if first {
 		err = c.groups.Create(share.Owner{}, []string{l.Name})
 	} else if c.groups.Lacks(l.Name) {

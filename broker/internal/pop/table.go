@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -123,7 +124,7 @@ func (t *Table) Open(by share.Owner, k Key, ordered bool, prepare func(Key) erro
 	k, config := Key{strings.Clone(k.Topic), strings.Clone(k.Group)}, t.config // do not retain the request
 	q := &Queue{Key: k, Ordered: ordered, opener: by}
 	if ordered {
-		config.Order = jobs.InRuns
+		config.Order = board.InRuns
 	}
 	config.MaxAttempts = func() int {
 		if q.Limited.Load() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -44,7 +45,7 @@ func (s *Service) Targets(ctx context.Context, k pops.Key, at time.Time) (*backl
 
 // Plan is Reset without a change.
 func (s *Service) Plan(ctx context.Context, k pops.Key, r *backlog.Reset) (ended int, _ error) {
-	err := s.survey(ctx, func(survey *jobs.Survey) error {
+	err := s.survey(ctx, func(survey *admin.Survey) error {
 		v, err := survey.View(ctx, k)
 		if err != nil {
 			return err
@@ -69,7 +70,7 @@ func (s *Service) Reset(ctx context.Context, k pops.Key, r *backlog.Reset) (ende
 		return !r.Partial || slices.ContainsFunc(r.Moves, func(m backlog.Move) bool { return m.ID == key.ID })
 	}
 	err := s.move(ctx, moved, ErrMoved, func(stored func()) (err error) {
-		ended, err = s.Jobs.Reset(ctx, k, r, stored)
+		ended, err = admin.Reset(ctx, s.Jobs, k, r, stored)
 		return err
 	})
 	return ended, err
@@ -82,7 +83,7 @@ func (s *Service) Delete(ctx context.Context, group string) error {
 	}
 	group = strings.Clone(group)
 	moved := func(key pops.GroupQueueKey) bool { return key.Name == group }
-	if err := s.move(ctx, moved, jobs.ErrDeleted, func(stored func()) error { return s.Jobs.DeleteGroup(ctx, group, stored) }); err != nil {
+	if err := s.move(ctx, moved, jobs.ErrDeleted, func(stored func()) error { return admin.DeleteGroup(ctx, s.Jobs, group, stored) }); err != nil {
 		return err
 	}
 	s.Missed.Forget(func(k pops.Key) bool { return k.Name == group })
@@ -122,7 +123,7 @@ func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, _ error) {
 		return 0, err
 	}
 	err := s.store.Durably(ctx, func() (err error) {
-		n, err = s.Jobs.Redrive(ctx, k)
+		n, err = admin.Redrive(ctx, s.Jobs, k)
 		return err
 	})
 	return n, err

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/missed"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -31,7 +31,7 @@ func (s *Service) Losses(ctx context.Context, t Taking) (losses []missed.Loss, _
 	if len(spans) == 0 {
 		return nil, nil
 	}
-	err := s.Jobs.Survey(ctx, func(survey *jobs.Survey) error {
+	err := admin.Look(ctx, s.Jobs, func(survey *admin.Survey) error {
 		for k, list := range spans {
 			v, err := survey.View(ctx, k)
 			if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -36,7 +37,7 @@ func cloneKey(key pops.GroupQueueKey) pops.GroupQueueKey {
 func (s *Service) withReset(ctx context.Context, key pops.GroupQueueKey, f func(target int64, pending bool)) error {
 	for r := &s.readers; ; {
 		moves := r.moves.Load()
-		target, pending, err := s.Jobs.Unfollowed(ctx, key)
+		target, pending, err := admin.Unfollowed(ctx, s.Jobs, key)
 		if err != nil {
 			return err
 		}
@@ -91,7 +92,7 @@ func (s *Service) follow(ctx context.Context, key pops.GroupQueueKey, f *followe
 		}
 	})
 	if first {
-		s.Jobs.Follow(ctx, key, f.target)
+		admin.Follow(ctx, s.Jobs, key, f.target)
 	}
 }
 

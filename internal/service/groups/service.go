@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/service/throttle"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/missed"
@@ -26,7 +27,7 @@ import (
 // Store is what the service needs of its store.
 type Store interface {
 	service.Store
-	jobs.TableFiles
+	listing.TableFiles
 	// SavedTable loads a table as it was last saved, even if the program keeps it.
 	SavedTable(t config.Table) error
 	// Span returns the part of a queue that consumers can read, including its archive.
@@ -86,10 +87,10 @@ func (s *Service) Restart() {
 func (s *Service) Reload(file string) {
 	switch file {
 	case layout.Groups:
-		s.Jobs.ReloadGroups()
+		s.Jobs.Tables.ReloadGroups()
 		s.Throttle.Reload()
 	case layout.Topics:
-		s.Jobs.ReloadTables()
+		s.Jobs.Tables.ReloadTables()
 		s.shapes.Outdate()
 		s.Throttle.Announce()
 	}

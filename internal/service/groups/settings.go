@@ -49,7 +49,7 @@ func (s *Service) editGroup(ctx context.Context, group string, create bool, edit
 	if err := s.AwaitServing(ctx); err != nil {
 		return err
 	}
-	_ = s.Jobs.EnterGroups() // only a work queue knows whether its group is ordered; the next tick reports a failure
+	_ = s.Jobs.Tables.EnterGroups() // only a work queue knows whether its group is ordered; the next tick reports a failure
 	return s.EditTable(ctx, func(t *config.SubscriptionGroups) bool {
 		if _, known := t.Table.Get(group); !known && create {
 			t.Table.Set(strings.Clone(group), config.NewGroup(strings.Clone(group)))

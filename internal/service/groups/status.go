@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -37,20 +37,20 @@ const (
 )
 
 // survey waits for earlier puts. A full disk may keep the newest out of their queues.
-func (s *Service) survey(ctx context.Context, f func(*jobs.Survey) error) error {
+func (s *Service) survey(ctx context.Context, f func(*admin.Survey) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	if err := s.store.WaitReadable(ctx); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
-	return s.Jobs.Survey(ctx, f)
+	return admin.Look(ctx, s.Jobs, f)
 }
 
 // Statuses returns the status for each key. A group's retry topic of POP has an empty one, because its topic counts the retries.
 func (s *Service) Statuses(ctx context.Context, d Depth, keys ...pops.Key) ([]Status, error) {
 	all := make([]Status, len(keys))
-	err := s.survey(ctx, func(survey *jobs.Survey) (err error) {
+	err := s.survey(ctx, func(survey *admin.Survey) (err error) {
 		for i := 0; i < len(keys) && err == nil; i++ {
 			all[i].Key, all[i].Missed = keys[i], s.Missed.Of(keys[i])
 			if _, from := pops.KeyOf(keys[i].Topic, keys[i].Name); from == pops.FromTopic {
@@ -62,7 +62,7 @@ func (s *Service) Statuses(ctx context.Context, d Depth, keys ...pops.Key) ([]St
 	return all, err
 }
 
-func (s *Service) fill(ctx context.Context, survey *jobs.Survey, d Depth, to *Status) error {
+func (s *Service) fill(ctx context.Context, survey *admin.Survey, d Depth, to *Status) error {
 	v, err := survey.View(ctx, to.Key)
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func (s *Service) Keys(ctx context.Context) (keys []pops.Key, _ error) {
 		add(original)
 		add(pops.Key{Topic: o.Topic, Name: o.Group})
 	}
-	err := s.survey(ctx, func(survey *jobs.Survey) error {
+	err := s.survey(ctx, func(survey *admin.Survey) error {
 		for _, k := range survey.Working() {
 			add(k)
 		}
@@ -147,7 +147,7 @@ func (s *Service) Keys(ctx context.Context) (keys []pops.Key, _ error) {
 // Redriven returns, by group, how many records among its dead letters were redriven or cancelled.
 func (s *Service) Redriven(ctx context.Context) (map[string]int64, error) {
 	counts := map[string]int64{}
-	return counts, s.survey(ctx, func(survey *jobs.Survey) error {
+	return counts, s.survey(ctx, func(survey *admin.Survey) error {
 		for _, k := range survey.Marked() {
 			v, err := survey.View(ctx, k)
 			if err != nil {
@@ -173,7 +173,7 @@ func (s *Service) List(ctx context.Context, named string) (map[string][]string, 
 			topics[name] = nil
 		}
 	})
-	err3 := s.survey(ctx, func(survey *jobs.Survey) error {
+	err3 := s.survey(ctx, func(survey *admin.Survey) error {
 		v, err := survey.View(ctx, pops.Key{Name: named})
 		if err != nil {
 			return err

@@ -12,11 +12,11 @@ import (
 //
 // A receipt that was settled before counts as finished. After an error, none is known to be durable.
 func (q *Queue) AckMany(ctx context.Context, receipts []Receipt) (left []int, err error) {
-	g, err := q.current(ctx)
+	g, err := q.Current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	a, written := ackRun{group: g, queue: q}, int64(0)
+	a, written := ackRun{Group: g, queue: q}, int64(0)
 	_ = grace.Do(ctx, g.Advancing, func(ctx context.Context) error {
 		g.lockSoon()
 		defer g.mu.Unlock()
@@ -28,16 +28,16 @@ func (q *Queue) AckMany(ctx context.Context, receipts []Receipt) (left []int, er
 		return nil
 	})
 	if a.restsOnLog {
-		err = g.store.AwaitSync(ctx, written)
+		err = g.Store.AwaitSync(ctx, written)
 	}
 	return a.left, err
 }
 
-// ackRun is one call of AckMany. Its methods need group.mu.
+// ackRun is one call of AckMany. Its methods need Group.mu.
 type ackRun struct {
-	*group
+	*Group
 	queue      *Queue
-	edit       *edit // or nil
+	edit       *Edit // or nil
 	inEdit     []int // the positions of its receipts
 	left       []int
 	restsOnLog bool // the answer is true only once the group's edits are durable
@@ -49,18 +49,18 @@ func (a *ackRun) add(ctx context.Context, position int, r *Receipt) {
 		a.restsOnLog = true
 		return
 	}
-	if err == nil && (a.pauses > 0 || l.job.claimed) { // the pause or the claim may be waiting for this run's edit
+	if err == nil && (a.pauses > 0 || l.job.Claimed) { // the pause or the claim may be waiting for this run's edit
 		a.commit(ctx)
 	}
-	if err != nil || a.admit(ctx, a.store.Now(), l) != nil {
+	if err != nil || a.admit(ctx, a.Store.Now(), l) != nil {
 		a.left = append(a.left, position)
 		return
 	}
-	if a.ackInMemory(l.job) {
+	if a.AckInMemory(l.job) {
 		return
 	}
 	if a.edit == nil {
-		a.edit = a.newEdit()
+		a.edit = a.NewEdit()
 	}
 	a.edit.ack(l.job)
 	a.inEdit = append(a.inEdit, position)
@@ -73,7 +73,7 @@ func (a *ackRun) commit(ctx context.Context) {
 	if a.edit == nil {
 		return
 	}
-	if err := a.edit.commit(ctx); err != nil {
+	if err := a.edit.Commit(ctx); err != nil {
 		a.left = append(a.left, a.inEdit...)
 	}
 	a.edit, a.inEdit, a.restsOnLog = nil, a.inEdit[:0], true

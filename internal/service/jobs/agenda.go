@@ -14,8 +14,8 @@ const never = math.MaxInt64
 // without one, and then costs nothing until the next change or the first deadline of its jobs.
 type agenda struct {
 	mu       sync.Mutex
-	active   map[*group]struct{}
-	resting  map[*group]int64 // those with a deadline, ms
+	active   map[*Group]struct{}
+	resting  map[*Group]int64 // those with a deadline, ms
 	earliest int64            // no deadline in resting is before it
 }
 
@@ -23,11 +23,11 @@ type agenda struct {
 func (a *agenda) reset() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.active, a.resting, a.earliest = map[*group]struct{}{}, map[*group]int64{}, never
+	a.active, a.resting, a.earliest = map[*Group]struct{}{}, map[*Group]int64{}, never
 }
 
 // add makes a group active, and reports whether none was active before.
-func (a *agenda) add(g *group) (first bool) {
+func (a *agenda) add(g *Group) (first bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	first = len(a.active) == 0
@@ -37,7 +37,7 @@ func (a *agenda) add(g *group) (first bool) {
 }
 
 // rest ends the visits to a group until a deadline, unless the group has just changed.
-func (a *agenda) rest(g *group, deadline int64) {
+func (a *agenda) rest(g *Group, deadline int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if g.recentlyActive.Load() {
@@ -50,7 +50,7 @@ func (a *agenda) rest(g *group, deadline int64) {
 }
 
 // remove forgets a group that has left the group table.
-func (a *agenda) remove(g *group) {
+func (a *agenda) remove(g *Group) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.active, g)
@@ -58,7 +58,7 @@ func (a *agenda) remove(g *group) {
 }
 
 // due makes the groups active whose deadline has come, and returns all active ones. Without a deadline it does not read the clock.
-func (a *agenda) due(clock func() int64) []*group {
+func (a *agenda) due(clock func() int64) []*Group {
 	now := int64(math.MinInt64)
 	if _, deadline := a.next(); deadline != never {
 		now = clock()
@@ -90,7 +90,7 @@ func (a *agenda) next() (active bool, deadline int64) {
 }
 
 // keepActive keeps the group active for two more ticks. It needs no lock, and does nothing for a group outside a group table.
-func (g *group) keepActive() {
+func (g *Group) keepActive() {
 	if g.term == nil || g.recentlyActive.Load() { // a load is cheaper than the swap
 		return
 	}
@@ -103,14 +103,14 @@ func (g *group) keepActive() {
 }
 
 // markChanged records a change of the group's memory, and keeps the group active. The caller holds mu.
-func (g *group) markChanged() {
+func (g *Group) markChanged() {
 	g.asRead = false
 	g.keepActive()
 }
 
 // wakeNow keeps the group active after a change in the store that may concern all of its queues. An open group is then polled without waiting for a tick.
 // The group may be nil.
-func (g *group) wakeNow() {
+func (g *Group) wakeNow() {
 	if g != nil {
 		g.news.all.Store(true)
 		g.woken.Store(true)
@@ -119,11 +119,11 @@ func (g *group) wakeNow() {
 }
 
 // firstDeadline returns when the time of the next job ends, or never.
-func (g *group) firstDeadline() int64 {
+func (g *Group) firstDeadline() int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if len(g.timeline) == 0 {
+	if len(g.Timeline) == 0 {
 		return never
 	}
-	return g.timeline[0].deadline
+	return g.Timeline[0].Deadline
 }

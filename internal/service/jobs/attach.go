@@ -3,23 +3,30 @@ package jobs
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
 // attach opens a closed group. The caller holds the turn.
-func (g *group) attach(q *Queue) {
+func (g *Group) attach(q *Queue) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.queue, g.damage, g.worked = q, nil, true
 	g.markChanged()
-	g.beginOrder(q.Order())
-	for id := range g.store.Progress().GroupOffsets(g.Topic, g.Name) {
-		g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: max(0, id)})
+	behindKeys := g.Open(q.Order(), q.MaxAttempts)
+	if behindKeys > 0 && g.Order == board.Unordered && !q.remembers() {
+		g.Logger.Error("messages wait behind their keys, but a consumer pops without an order, so they come in any order",
+			"topic", g.Topic, "group", g.Name, "messages", behindKeys)
 	}
-	for _, gq := range g.groupQueues {
-		if gq.rewound || gq.next < gq.saved {
-			q.trackReset(gq.QueueKey, gq.next)
+	for id := range g.Store.Progress().GroupOffsets(g.Topic, g.Name) {
+		g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: max(0, id)})
+	}
+	for _, gq := range g.Queues {
+		if gq.Rewound || gq.Next < gq.Saved {
+			q.trackReset(gq.QueueKey, gq.Next)
 		}
 	}
 	g.lookEverywhere()
@@ -27,46 +34,9 @@ func (g *group) attach(q *Queue) {
 	g.updateListing()
 }
 
-// beginOrder makes the jobs of a group that has just opened follow its order.
-func (g *group) beginOrder(o Order) {
-	g.order = o
-	behindKeys := 0
-	for _, j := range g.selectJobs(func(*job) bool { return true }) {
-		if j.isBehindKey() {
-			behindKeys++
-		}
-		if o != Unordered {
-			g.unlined = append(g.unlined, j)
-		}
-		hasFailedToMove := j.state == due // an open group can hand it out in place
-		mustMove := j.state == waiting && j.hasPoint() && g.needsCopy(j)
-		if hasFailedToMove || mustMove {
-			g.schedule(j, due, 0)
-		}
-	}
-	if behindKeys > 0 && o == Unordered && !g.queue.remembers() {
-		g.logger.Error("messages wait behind their keys, but a consumer pops without an order, so they come in any order",
-			"topic", g.Topic, "group", g.Name, "messages", behindKeys)
-	}
-}
-
-// endOrder undoes beginOrder. The retry copies that the group has only lined up are unread again.
-func (g *group) endOrder() {
-	for _, gq := range g.groupQueues {
-		for _, j := range gq.sortedJobs() {
-			if j.isUntouched() && j.state == waiting && g.staysInPlace(j) {
-				gq.next = min(gq.next, j.offset)
-				g.remove(j)
-			}
-		}
-	}
-	g.dissolveLines(g.groupQueues)
-	g.order, g.unlined = Unordered, nil
-}
-
 // detach records all that an open group knows, and closes it. The caller holds the turn.
-func (g *group) detach(ctx context.Context) error {
-	return g.exclusively(ctx, func() error {
+func (g *Group) detach(ctx context.Context) error {
+	return g.Exclusively(ctx, func() error {
 		defer g.forgetQueue()
 		g.markChanged()
 		g.updateListing()
@@ -78,18 +48,24 @@ func (g *group) detach(ctx context.Context) error {
 	})
 }
 
+// EndDeleted closes a group once its deletion is stored. The caller holds mu and the turn.
+func (g *Group) EndDeleted() {
+	if q := g.queue; q != nil {
+		q.close(fmt.Errorf("work queue %s: %w", q.key, ErrDeleted))
+		q.Service.unregister(q)
+	}
+	g.forgetQueue()
+	g.unclean, g.announcedAt, g.diverged = false, -1, false
+}
+
 // forgetQueue closes the group, and drops what only its Queue has needed. The next Queue may continue with this memory, and must
 // find it as the log has it. The caller holds mu.
-func (g *group) forgetQueue() {
-	g.interruptHandlers(errQueueClosed)
-	g.finishCancelled()
-	g.endOrder()
-	g.queue, g.listed, g.takenOver, g.spares, g.keptEdit, g.copyIndex = nil, listed{}, 0, nil, nil, nil
-	for _, gq := range g.groupQueues {
-		gq.watched = false
-	}
-	for j := range g.renewed {
-		g.endRenewal(j)
+func (g *Group) forgetQueue() {
+	g.InterruptHandlers(errQueueClosed)
+	g.Close()
+	g.queue, g.listed, g.takenOver, g.keptEdit, g.copyIndex = nil, listed{}, 0, nil, nil
+	for _, gq := range g.Queues {
+		gq.Watched = false
 	}
 }
 
@@ -101,11 +77,47 @@ func (q *Queue) Load(r *Request) (jobs int, unread int64) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, gq := range g.groupQueues {
-		if gq.watched && r.reads(gq) {
-			first, end := g.store.Reader().QueueBounds(gq.topic, gq.ID)
-			unread += max(0, end-max(first, gq.next))
+	for _, gq := range g.Queues {
+		if gq.Watched && r.reads(gq) {
+			first, end := g.Store.Reader().QueueBounds(gq.Topic, gq.ID)
+			unread += max(0, end-max(first, gq.Next))
 		}
 	}
-	return len(g.timeline), unread
+	return len(g.Timeline), unread
+}
+
+// startAtEnd gives a new group its offsets. Even a topic without queues gets one, so that the group is new only once.
+// They are durable once the caller has left the turn.
+func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
+	err := s.Jointly(ctx, []pops.Key{k}, reserve.Completing, func(j *Joint) error {
+		if g := j.Groups[0]; g.queue == nil && !g.unclean && s.Store.Progress().GroupOffsets(k.Topic, k.Name) == nil {
+			for _, id := range slices.Compact(append([]int32{0}, j.View.QueueIDs(k.Topic)...)) {
+				key := k.Queue(pops.FromTopic, id)
+				at, err := s.startOf(key)
+				if err != nil {
+					return err
+				}
+				j.Edit(k).Restart(g.QueueAt(key.QueueKey), at)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if s.offsets.isSaveCheap(len(s.offsets.of(k))) {
+		s.Turn.afterwards(s.offsets.saver()) // after a kill, RocketMQ would start at a later end
+	} else {
+		s.Turn.afterwards(s.Store.SyncLog)
+	}
+	return nil
+}
+
+// startOf returns where a new group begins that asks for the end of a queue.
+func (s *Service) startOf(key pops.GroupQueueKey) (int64, error) {
+	end := s.Store.NextOffset(key.Topic, key.ID)
+	if s.Start == nil {
+		return end, nil
+	}
+	return s.Start(key, end)
 }

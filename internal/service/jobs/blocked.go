@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -12,43 +13,17 @@ import (
 
 // isHeldUp reports whether the unread messages of a queue may wait for a job. Retention keeps them as it keeps the job. An unread
 // retry copy may belong to any queue.
-func (g *group) isHeldUp(gq *groupQueue) bool {
-	if g.order != ByQueue || gq.From != pops.FromTopic {
+func (g *Group) isHeldUp(gq *board.Queue) bool {
+	if g.Order != board.ByQueue || gq.From != pops.FromTopic {
 		return false
 	}
-	return g.hasLine(gq) || g.hasUnreadCopies()
-}
-
-func (g *group) hasLine(gq *groupQueue) bool {
-	l := g.lines.ofQueue(gq)
-	return l != nil && l.jobs > 0
+	return g.Lines.HasJobsOf(gq) || g.hasUnreadCopies()
 }
 
 // isBlocked reports whether the unread messages of a queue wait for a known job, so that retention can move them too. That does not hold
 // if damage has set the group back.
-func (g *group) isBlocked(gq *groupQueue) bool {
-	return g.isHeldUp(gq) && g.hasLine(gq) && gq.next >= gq.pendingBefore
-}
-
-// addPending makes jobs of the unread retry copies before a physical offset, and of the messages there that a job blocks.
-func (g *group) addPending(before, now int64) error {
-	for _, gq := range g.retryQueues() {
-		if err := g.addUnread(gq, before, now); err != nil {
-			return err
-		}
-	}
-	if err := g.joinAllLines(); err != nil {
-		return err
-	}
-	for _, gq := range g.groupQueues {
-		if !g.isBlocked(gq) {
-			continue
-		}
-		if err := g.addUnread(gq, before, now); err != nil {
-			return err
-		}
-	}
-	return nil
+func (g *Group) isBlocked(gq *board.Queue) bool {
+	return g.isHeldUp(gq) && g.Lines.HasJobsOf(gq) && gq.Next >= gq.PendingBefore
 }
 
 // PassBlocked lets the offsets of ordered groups pass the jobs before a physical offset, and the messages behind them. A retention that
@@ -57,14 +32,14 @@ func (s *Service) PassBlocked(ctx context.Context, before int64) {
 	if s.Hold {
 		return
 	}
-	s.complain(s.turn.Do(ctx, func() (err error) {
+	s.Complain(s.Turn.Do(ctx, func() (err error) {
 		t := s.table.Load()
 		if t == nil {
 			return nil
 		}
 		for _, g := range t.all() {
 			if g.holdsOffset() {
-				err = cmp.Or(err, g.exclusively(ctx, func() error { return g.passBlocked(ctx, before) }))
+				err = cmp.Or(err, g.Exclusively(ctx, func() error { return mover{g}.passBlocked(ctx, before) }))
 			}
 		}
 		return err
@@ -72,29 +47,47 @@ func (s *Service) PassBlocked(ctx context.Context, before int64) {
 }
 
 // holdsOffset reports whether the group may have a job at which its offset waits for long.
-func (g *group) holdsOffset() bool {
+func (g *Group) holdsOffset() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	mayBeByQueue := g.order == ByQueue || g.queue == nil
-	return mayBeByQueue && g.hasJobs()
+	mayBeByQueue := g.Order == board.ByQueue || g.queue == nil
+	return mayBeByQueue && g.HasJobs()
 }
 
-func (g *group) passBlocked(ctx context.Context, before int64) error {
-	if err := g.followResets(ctx); err != nil {
-		return err
-	}
-	if err := g.writeAcks(ctx); err != nil {
-		return err
-	}
-	now := g.store.Now()
-	if g.queue != nil {
-		if err := g.addPending(before, now); err != nil {
+// addPending makes jobs of the unread retry copies before a physical offset, and of the messages there that a job blocks.
+func (m mover) addPending(before, now int64) error {
+	for _, gq := range m.RetryQueues() {
+		if err := m.addUnread(gq, before, now); err != nil {
 			return err
 		}
 	}
-	old := g.selectJobs(func(j *job) bool {
-		return j.physical < before && g.hasOwnKey(j) && g.staysInPlace(j) && g.canMove(j, now)
+	if err := m.joinAllLines(); err != nil {
+		return err
+	}
+	for _, gq := range m.Queues {
+		if !m.isBlocked(gq) {
+			continue
+		}
+		if err := m.addUnread(gq, before, now); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m mover) passBlocked(ctx context.Context, before int64) error {
+	if err := m.catchUp(ctx); err != nil {
+		return err
+	}
+	now := m.Store.Now()
+	if m.queue != nil {
+		if err := m.addPending(before, now); err != nil {
+			return err
+		}
+	}
+	old := m.SelectJobs(func(j *board.Job) bool {
+		return j.Physical < before && m.HasOwnKey(j) && m.StaysInPlace(j) && m.canMove(j, now)
 	})
-	err := g.editEach(ctx, old, func(e *edit, j *job) { e.recordByPoint(j, j.until(j.deadline)) })
-	return cmp.Or(err, g.publish(ctx, g.groupQueues, false))
+	err := m.editEach(ctx, old, func(e *Edit, j *board.Job) { e.recordByPoint(j, j.Until(j.Deadline)) })
+	return cmp.Or(err, m.publish(ctx, m.Queues, false))
 }

@@ -26,7 +26,7 @@ var bulks = sync.Pool{New: func() any { return new(bulk) }}
 
 // readBulk reads the first of some reserved messages, and returns how many. It stops before anything unusual, which
 // readUnit then handles.
-func (g *group) readBulk(list []Delivery) (n int) {
+func (g *Group) readBulk(list []Delivery) (n int) {
 	b := bulks.Get().(*bulk)
 	defer bulks.Put(b)
 	b.places = b.places[:0]
@@ -37,7 +37,7 @@ func (g *group) readBulk(list []Delivery) (n int) {
 			b.places = append(b.places, commitlog.Place{Offset: u.PhysicalOffset, Size: u.Size})
 		}
 	}
-	rd := g.store.Reader()
+	rd := g.Store.Reader()
 	for i, p := range b.places {
 		d := &list[i]
 		firstOfQueue := i == 0 || d.unread != list[i-1].unread

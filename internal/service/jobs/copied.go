@@ -1,9 +1,14 @@
 package jobs
 
 import (
+	"context"
+	"errors"
 	"sync/atomic"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 )
 
 // copiedJobs remembers where the last retry copy or dead letter of a job ends. A search finds such a record only once it is synced
@@ -39,4 +44,52 @@ func (c *copiedJobs) reset() {
 	for i := range c {
 		c[i].Store(0)
 	}
+}
+
+// ChangeJob calls f with an edit of the group once the queues have all records of a job, and makes the result durable.
+func (q *Queue) ChangeJob(ctx context.Context, id backlog.ID, f func(*Joint, *Edit) error) error {
+	s := q.Service
+	change := func(j *Joint) error {
+		if q.open.Err() != nil {
+			return context.Cause(q.open)
+		}
+		if err := j.awaitCopies(ctx, q.key, id); err != nil {
+			return err
+		}
+		return f(j, j.Edit(q.key))
+	}
+	if _, err := q.Current(ctx); err != nil {
+		return err
+	}
+	write := func() error {
+		for {
+			err := s.AsLeader(ctx, func() error {
+				return s.Store.PauseDelays(ctx, func() error { return s.jointlyAhead(ctx, PartsOf(q.key), reserve.Completing, change) })
+			})
+			if !errors.Is(err, errCopyAhead) {
+				return err
+			}
+			if err := s.awaitRecords(ctx, s.copied.end(id)); err != nil {
+				return err
+			}
+		}
+	}
+	// A handler that cancels its own job thereby ends ctx, so the wait for the disk must outlast that.
+	return grace.Do(ctx, s.Advancing, func(ctx context.Context) error {
+		return s.Store.Durably(ctx, func() error { return s.WithRoom(ctx, write) })
+	})
+}
+
+// errCopyAhead makes ChangeJob leave the turn, wait for a job's copy, and try again.
+var errCopyAhead = errors.New("the last copy of the job has not reached its queue yet")
+
+// awaitCopies returns nil if the queues have all records of a job.
+func (j *Joint) awaitCopies(ctx context.Context, k pops.Key, id backlog.ID) error {
+	if hasPulledRetries := len(j.View.QueueIDs(k.Pulled().Topic)) > 0; hasPulledRetries { // the delays copy those, without an edit
+		return j.awaitEdits(ctx)
+	}
+	if j.copied.end(id) > j.Store.Reader().Dispatched() {
+		return errCopyAhead
+	}
+	return nil
 }

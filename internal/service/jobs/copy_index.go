@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -12,22 +13,22 @@ import (
 //
 // Nothing removes an entry. The whole index goes when most of it is finished, or when the group goes back in a queue.
 type copyIndex struct {
-	places map[backlog.ID][]position
-	size   int                   // of all lists in places
-	next   map[*groupQueue]int64 // the first queue offset that it has not looked at
+	places map[backlog.ID][]board.Position
+	size   int                    // of all lists in places
+	next   map[*board.Queue]int64 // the first queue offset that it has not looked at
 }
 
-// copiesOf returns the places of a job's unfinished copies. The caller holds mu, and the turn, so that no job is being parked.
-func (g *group) copiesOf(id backlog.ID) (found []position, _ error) {
+// CopiesOf returns the places of a job's unfinished copies. The caller holds mu, and the turn, so that no job is being parked.
+func (g *Group) CopiesOf(id backlog.ID) (found []board.Position, _ error) {
 	if err := g.indexCopies(); err != nil {
 		return nil, err
 	}
 	for _, at := range g.copyIndex.places[id] {
-		gq := g.byKey[at.QueueKey]
-		if !gq.isUnfinished(at.offset) {
+		gq := g.ByKey[at.QueueKey]
+		if !gq.IsUnfinished(at.Offset) {
 			continue
 		}
-		switch err := g.readAt(gq.QueueKey, at.offset, new(Stored)); {
+		switch err := g.ReadAt(gq.QueueKey, at.Offset, new(Stored)); {
 		case err == nil:
 			found = append(found, at)
 		case !reader.IsGone(err): // which includes the copy of another group
@@ -37,20 +38,13 @@ func (g *group) copiesOf(id backlog.ID) (found []position, _ error) {
 	return found, nil
 }
 
-// isUnfinished reports whether the record at a queue offset is a job, or will become one.
-func (gq *groupQueue) isUnfinished(at int64) bool {
-	hasUnread := gq.IsRead() || gq.apart
-	isUnread := hasUnread && at >= gq.next && !gq.done[at]
-	return isUnread || gq.jobs[at] != nil
-}
-
-func (g *group) indexCopies() error {
+func (g *Group) indexCopies() error {
 	if g.copyIndex == nil {
-		g.copyIndex = &copyIndex{places: map[backlog.ID][]position{}, next: map[*groupQueue]int64{}}
+		g.copyIndex = &copyIndex{places: map[backlog.ID][]board.Position{}, next: map[*board.Queue]int64{}}
 	}
-	src := g.source()
+	src := g.Source()
 	defer src.Release()
-	for _, gq := range g.groupQueues {
+	for _, gq := range g.Queues {
 		if gq.From == pops.FromTopic {
 			continue
 		}
@@ -62,27 +56,27 @@ func (g *group) indexCopies() error {
 }
 
 // add enters the new copies of a queue.
-func (x *copyIndex) add(src source, gq *groupQueue) error {
-	first, end := src.Bounds(gq.topic, gq.ID)
+func (x *copyIndex) add(src source, gq *board.Queue) error {
+	first, end := src.Bounds(gq.Topic, gq.ID)
 	from, known := x.next[gq]
 	if !known {
-		from = gq.next
-		for at := range gq.jobs {
+		from = gq.Next
+		for at := range gq.Jobs {
 			from = min(from, at)
 		}
 	}
 	for at := max(from, first); at < end; at++ {
 		x.next[gq] = at
-		if !gq.isUnfinished(at) {
+		if !gq.IsUnfinished(at) {
 			continue
 		}
-		r, err := state.Intact(src, gq.topic, gq.ID, at)
+		r, err := state.Intact(src, gq.Topic, gq.ID, at)
 		if err != nil {
 			return err
 		}
 		if r != nil {
 			id := backlog.OriginalOf(r).ID()
-			x.places[id] = append(x.places[id], position{gq.QueueKey, at})
+			x.places[id] = append(x.places[id], board.Position{QueueKey: gq.QueueKey, Offset: at})
 			x.size++
 		}
 	}
@@ -90,19 +84,22 @@ func (x *copyIndex) add(src source, gq *groupQueue) error {
 	return nil
 }
 
+// smallIndex is the number of finished copies that an index may keep in any case.
+const smallIndex = 1024
+
 // dropStaleIndex frees the index once most of its copies are finished.
-func (g *group) dropStaleIndex() {
+func (g *Group) dropStaleIndex() {
 	if g.copyIndex == nil {
 		return
 	}
 	unfinished := 0
 	for gq, next := range g.copyIndex.next {
-		unfinished += len(gq.jobs)
+		unfinished += len(gq.Jobs)
 		if gq.IsRead() {
-			unfinished += int(max(0, next-gq.next))
+			unfinished += int(max(0, next-gq.Next))
 		}
 	}
-	if g.copyIndex.size > 2*unfinished+smallContainer {
+	if g.copyIndex.size > 2*unfinished+smallIndex {
 		g.copyIndex = nil
 	}
 }

@@ -1,39 +1,18 @@
-// Package jobs is the service behind work queues, and RocketMQ's POP. Package workqueue is its public face, and tests it with a store.
+// Package jobs is the service behind work queues, and RocketMQ's POP. Package workqueue is its public face.
 //
 // A job is a message that a group has read and not finished. A worker in this process holds a Lease for it. The broker gives
 // its consumers a Receipt, and finds the lease again from that. A ticket does the same for package workqueue.
 //
-// # The states of a job
+// # Where to read
 //
-//	          an older job has its key
-//	fresh ------------------------------> waiting <--------------------+
-//	  |                                    |   ^                       |
-//	  |            Receive                 |   | Release, or the time  | no copy
-//	  +-----------------+------------------+   | is over and the job   | can be
-//	                    v                      | needs no copy         | stored
-//	refused <------> running ------------------+                       |
-//	   no room for     | |                     |                       |
-//	   its Ack         | +--- Retry ---> delayed                       |
-//	                   | |                     |                       |
-//	  Ack, AckIn,      | +---------------------+--- the time is ---> moving <--- due
-//	  Reject           |                            over               |
-//	                   v                                               |
-//	                finished <--- its retry copy or dead letter is stored
+// This package delivers the jobs. Three subpackages have the rest:
 //
-// Postpone leads to delayed, as Retry does. Cancel finishes a job; a running one with a key is first cancelled, until its worker answers.
-// A job is due when the service has found that it cannot be handed out: it is exhausted, or its record is gone. A reset or a trim can
-// finish a job in any state. A job that is read from the log starts in the state that the log implies. The table successors lists all
-// transitions, and any other one panics.
+//   - board has the states of a job and the rule for order, without a store. Start there.
+//   - listing keeps the groups in RocketMQ's tables, with their order and their limit of attempts.
+//   - admin has an operator's changes. It builds on [Joint] and [Edit], which are exported for it.
 //
-// Two facts go with the state. The type logged says what the log knows about the job, and so what a crash would leave of it. The type
-// condition says whether its record is still there.
-//
-// # Rules and records
-//
-// The rules need no store: job.go has the states, board.go changes them, and order.go decides which job of a key is next. The test
-// beside them compares them with a small model. All other files read or write the log, and then tell the board. A round (receive.go)
-// finds jobs, a lease (lease.go) settles one, and a tick (flush.go) records the slow ones. Each write is an edit (edit.go).
-// The job of a handler does not run out of time (handler.go). An operator lists jobs (browse.go), and changes one by its id (single.go).
+// A [Queue] is an open [Group]. A round (receive.go) finds jobs, a lease (lease.go) settles one, and a tick (flush.go) records the slow
+// ones. Each write is an edit (edit.go), which tells the board once it is stored. The job of a handler does not run out of time (renewal.go).
 //
 // # What is stored
 //
@@ -57,8 +36,6 @@
 // A reset, a redrive, a deletion and a move of retries change several groups in one batch; see joint.go. The retries of pull
 // consumers have groups too, which hold nothing but marks.
 //
-// A group remembers its order and its limit of attempts in the table of groups; see habits.go.
-//
 // Damage to a check point or a retry copy moves groups back; see damage.go.
 //
 // # What is in memory
@@ -73,6 +50,6 @@
 //     the clock now and then, because the clock may jump.
 //   - A round looks only at the active queues. A tick looks only at the changed ones, and there only at the loose jobs.
 //
-// Lock order: Service.turn, the delivery of delays, Service.surveying, group.mu, group.reading, audiences.mu, news.mu.
-// No write holds group.mu; it claims its jobs instead.
+// Lock order: shared.Turn, the delivery of delays, shared.surveying, Group.mu, Group.reading, audiences.mu, news.mu.
+// No write holds Group.mu; it claims its jobs instead.
 package jobs

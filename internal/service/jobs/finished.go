@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -22,10 +23,10 @@ func (s *Service) RecordFinished(ctx context.Context) error {
 	if s.opened.Load() == 0 {
 		return nil
 	}
-	return s.turn.Do(ctx, func() (err error) {
-		for _, q := range s.queues.Range {
-			if g := q.(*Queue).group.Load(); g != nil && g.hasUnrecorded() {
-				failure := g.exclusively(ctx, func() error { return g.recordFinished(ctx) })
+	return s.Turn.Do(ctx, func() (err error) {
+		for _, q := range s.openQueues() {
+			if g := q.group.Load(); g != nil && g.hasUnrecorded() {
+				failure := g.Exclusively(ctx, func() error { return g.recordFinished(ctx) })
 				if failure != nil && err == nil {
 					err = fmt.Errorf("work queue %s: its finished jobs are not recorded, and may come again: %w", g.Key, failure)
 				}
@@ -35,41 +36,38 @@ func (s *Service) RecordFinished(ctx context.Context) error {
 	})
 }
 
-func (g *group) hasUnrecorded() bool {
+func (g *Group) hasUnrecorded() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.unrecorded && g.term.Err() == nil
+	return g.Unrecorded && g.term.Err() == nil
 }
 
 // recordFinished is RecordFinished for one group, which the caller has exclusively.
-func (g *group) recordFinished(ctx context.Context) error {
-	if err := g.followResets(ctx); err != nil {
+func (g *Group) recordFinished(ctx context.Context) error {
+	if err := g.catchUp(ctx); err != nil {
 		return err
 	}
-	if err := g.writeAcks(ctx); err != nil {
-		return err
-	}
-	e := g.newEdit()
+	e := g.NewEdit()
 	makeRoom := func() error {
-		if len(e.marks) < maxFinishedMarks {
+		if len(e.Marks) < maxFinishedMarks {
 			return nil
 		}
-		if err := e.commit(ctx); err != nil {
+		if err := e.Commit(ctx); err != nil {
 			return err
 		}
-		e = g.newEdit()
+		e = g.NewEdit()
 		return nil
 	}
-	for _, gq := range g.groupQueues {
+	for _, gq := range g.Queues {
 		floor, owned := g.advance(gq, true)
 		if !owned {
 			continue
 		}
-		if floor != gq.saved || gq.unlogged {
-			e.pass(gq, floor, g.byBatch)
+		if floor != gq.Saved || gq.Unlogged {
+			e.pass(gq, floor, g.offsets.byBatch)
 		}
-		for at := range g.unmarked(gq, floor) {
-			e.markDone(gq, at)
+		for at := range g.Unmarked(gq, floor) {
+			e.MarkDone(gq, at)
 			if err := makeRoom(); err != nil {
 				return err
 			}
@@ -78,17 +76,17 @@ func (g *group) recordFinished(ctx context.Context) error {
 			return err
 		}
 	}
-	err := e.commit(ctx)
-	g.unrecorded = err != nil
+	err := e.Commit(ctx)
+	g.Unrecorded = err != nil
 	return err
 }
 
-// unmarked yields the queue offsets from one on that the group has passed, and that have neither a job nor a mark.
-func (g *group) unmarked(gq *groupQueue, from int64) iter.Seq[int64] {
+// Unmarked yields the queue offsets from one on that the group has passed, and that have neither a job nor a mark.
+func (g *Group) Unmarked(gq *board.Queue, from int64) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
-		first, _ := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID))
-		for at := max(first, from); at < gq.next; at++ {
-			if gq.jobs[at] == nil && !gq.done[at] && !yield(at) {
+		first, _ := g.Store.Visible(g.Store.Reader().Queue(gq.Topic, gq.ID))
+		for at := max(first, from); at < gq.Next; at++ {
+			if gq.Jobs[at] == nil && !gq.Done[at] && !yield(at) {
 				return
 			}
 		}

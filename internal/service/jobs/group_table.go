@@ -9,6 +9,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -18,9 +19,9 @@ type groupTable struct {
 	end  context.CancelCauseFunc
 
 	mu      sync.RWMutex
-	byKey   map[pops.Key]*group
-	byTopic map[string][]*group // see queueTopics
-	byName  map[string][]*group
+	byKey   map[pops.Key]*Group
+	byTopic map[string][]*Group // see queueTopics
+	byName  map[string][]*Group
 	lent    bool // somebody may be reading byKey without the lock
 
 	// The turn guards these.
@@ -32,7 +33,7 @@ type groupTable struct {
 }
 
 // group returns a group, or nil.
-func (t *groupTable) group(k pops.Key) *group {
+func (t *groupTable) group(k pops.Key) *Group {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.byKey[k]
@@ -47,7 +48,7 @@ func (t *groupTable) size() int {
 }
 
 // all returns the present groups in a map that never changes.
-func (t *groupTable) all() map[pops.Key]*group {
+func (t *groupTable) all() map[pops.Key]*Group {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lent = true
@@ -55,7 +56,7 @@ func (t *groupTable) all() map[pops.Key]*group {
 }
 
 // add enters a group that the table lacks. The caller holds the turn.
-func (t *groupTable) add(g *group) {
+func (t *groupTable) add(g *Group) {
 	if g.term == nil {
 		g.term, g.asRead = t.term, true
 	}
@@ -70,7 +71,7 @@ func (t *groupTable) add(g *group) {
 }
 
 // remove takes a closed group out of the table. The caller holds the turn.
-func (t *groupTable) remove(g *group) {
+func (t *groupTable) remove(g *Group) {
 	t.written = max(t.written, g.written)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -83,7 +84,7 @@ func (t *groupTable) remove(g *group) {
 }
 
 // removeFrom takes a group out of one list of an index. The search begins with the newest groups, which are the most likely to go.
-func removeFrom(index map[string][]*group, key string, g *group) {
+func removeFrom(index map[string][]*Group, key string, g *Group) {
 	list := index[key]
 	for i, other := range slices.Backward(list) {
 		if other == g {
@@ -104,7 +105,7 @@ func (t *groupTable) unshare() {
 }
 
 // named returns the groups of one name in all topics.
-func (t *groupTable) named(name string) []*group {
+func (t *groupTable) named(name string) []*Group {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return slices.Clone(t.byName[name])
@@ -121,7 +122,7 @@ func (t *groupTable) wakeReaders(topic string) {
 
 // groupToOpen returns a closed group as the log has it now. It reads the log only if the group table may differ from that.
 // The caller holds the turn.
-func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
+func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*Group, error) {
 	g, err := s.rememberedGroup(ctx, k)
 	if err != nil {
 		return nil, err
@@ -141,17 +142,17 @@ func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
 //
 // Memory changes only after a batch is stored, and closing records the rest. So the two differ only if closing has failed, or if an
 // offset was set from outside. Only the marks tell which jobs such an offset has taken back.
-func (s *Service) rememberedGroup(ctx context.Context, k pops.Key) (*group, error) {
+func (s *Service) rememberedGroup(ctx context.Context, k pops.Key) (*Group, error) {
 	if !s.isTableCurrent() {
 		return nil, nil
 	}
-	if err := s.store.WaitReadable(ctx); err != nil {
+	if err := s.Store.WaitReadable(ctx); err != nil {
 		return nil, err
 	}
-	g, matchesLog := s.groupsFor([]pops.Key{k})[0], false
-	err := g.exclusively(ctx, func() error {
+	g, matchesLog := s.GroupsFor([]pops.Key{k})[0], false
+	err := g.Exclusively(ctx, func() error {
 		err := g.followResets(ctx)
-		awaitsReset := slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return gq.rewound || gq.next < gq.saved })
+		awaitsReset := slices.ContainsFunc(g.Queues, func(gq *board.Queue) bool { return gq.Rewound || gq.Next < gq.Saved })
 		changedBeforeReset := awaitsReset && !g.asRead // the reset at the opening would undo that change
 		matchesLog = !g.diverged && !changedBeforeReset
 		return err
@@ -172,8 +173,8 @@ func (s *Service) prepareTable() {
 	t.prepared = true
 	lowered := s.lowerOffsets()
 	if lowered {
-		s.markUnsaved()
-		s.complain(s.saveOffsets())
+		s.offsets.markUnsaved()
+		s.Complain(s.offsets.save())
 	}
 }
 
@@ -187,11 +188,19 @@ func (s *Service) isTableCurrent() bool {
 	return allRestored && s.leads() && !s.IsCopy()
 }
 
+// ForgetDeleted follows the deletion of a group, which had some keys. The caller holds the turn.
+func (s *Service) ForgetDeleted(name string, keys []pops.Key) {
+	s.Tables.ForgetUnentered(func(other string) bool { return other == name })
+	s.pulled.Delete(name)
+	s.SaveForRocketMQ(s.offsets.isSaveCheap(0), keys...)
+	s.dropSpent(s.GroupsFor(keys))
+}
+
 // dropSpent removes those of some groups from the group table of which nothing is left. The caller holds the turn.
 //
 // A deleted group stays while the log has its retries, because a new group of that name must skip them. Nothing reports when
 // retention takes those. So all groups are checked whenever their number has doubled, which costs each new group two checks.
-func (s *Service) dropSpent(groups []*group) {
+func (s *Service) dropSpent(groups []*Group) {
 	t := s.table.Load()
 	checksAll := t.size() > 2*t.checked
 	if checksAll {
@@ -210,7 +219,7 @@ func (s *Service) dropSpent(groups []*group) {
 }
 
 // isSpent reports whether a new group would serve as well as this one.
-func (g *group) isSpent() bool {
+func (g *Group) isSpent() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.forgotten() || g.diverged || g.writes > 0 {
@@ -218,8 +227,8 @@ func (g *group) isSpent() bool {
 	}
 	// A new check point must differ from the old ones, or their acknowledgements would end it. So those keep the group until
 	// the next reading of the log misses them.
-	hadPoints := slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return gq.maxPop > 0 })
-	hasWork := g.hasJobs() || g.hasUnreadCopies() || g.unmerged
+	hadPoints := slices.ContainsFunc(g.Queues, func(gq *board.Queue) bool { return gq.MaxPop > 0 })
+	hasWork := g.HasJobs() || g.hasUnreadCopies() || g.unmerged
 	return !hadPoints && !hasWork && len(g.validMarks()) == 0
 }
 
@@ -233,8 +242,8 @@ func (s *Service) dropTable(cause error) {
 	if t := s.table.Swap(nil); t != nil {
 		t.end(cause)
 		for _, g := range t.all() {
-			_ = g.exclusively(context.Background(), func() error { // it cannot fail
-				g.interruptHandlers(fmt.Errorf("%w: %w", ErrExpired, cause))
+			_ = g.Exclusively(context.Background(), func() error { // it cannot fail
+				g.InterruptHandlers(fmt.Errorf("%w: %w", ErrExpired, cause))
 				g.advanceAll()
 				return nil
 			})
@@ -266,14 +275,14 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 		found.group(k)
 	}
 	t := &groupTable{
-		byKey: map[pops.Key]*group{}, byTopic: map[string][]*group{}, byName: map[string][]*group{}, restored: found.Restored,
+		byKey: map[pops.Key]*Group{}, byTopic: map[string][]*Group{}, byName: map[string][]*Group{}, restored: found.Restored,
 	}
 	old := s.table.Load()
 	if old == nil {
 		old = new(groupTable)
 		old.term, old.end = context.WithCancelCause(context.Background())
 		context.AfterFunc(s.leading, func() { old.end(errNotLeading) })
-		s.ReloadTables()
+		s.Tables.ReloadTables()
 		s.unswept.Store(true)
 	}
 	t.term, t.end, t.searched, t.prepared = old.term, old.end, old.searched, old.prepared
@@ -300,7 +309,7 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	s.unrestored.Store(err != nil)
 	s.lostAt.CompareAndSwap(lostAt, 0)
 	if errors.Is(err, syscall.ENOSPC) { // workers must be able to make room
-		s.complain(err)
+		s.Complain(err)
 		return found, nil
 	}
 	return found, err
@@ -319,15 +328,15 @@ func (s *Service) awaitOwnRecords(ctx context.Context, lostAt int64) error {
 		}
 	}
 	if lostAt > 0 {
-		_ = s.store.AwaitSync(ctx, lostAt) // awaitRecords tells whether it has worked
+		_ = s.Store.AwaitSync(ctx, lostAt) // awaitRecords tells whether it has worked
 		written = max(written, lostAt)
 	}
 	return s.awaitRecords(ctx, written)
 }
 
 // awaitRecords fails unless the queues get the records before a physical offset.
-func (s *Service) awaitRecords(ctx context.Context, written int64) error {
-	if err := s.store.WaitReadable(ctx); err != nil || s.store.Reader().Dispatched() >= written {
+func (s *shared) awaitRecords(ctx context.Context, written int64) error {
+	if err := s.Store.WaitReadable(ctx); err != nil || s.Store.Reader().Dispatched() >= written {
 		return err
 	}
 	return errors.New("the last records of a work queue are not synced yet; try again")

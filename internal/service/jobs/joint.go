@@ -6,33 +6,32 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// joint is one atomic change of several groups, which stand still meanwhile. Its methods need the mu of each.
-type joint struct {
+// Joint is one atomic change of several groups, which stand still meanwhile. Its methods need the mu of each.
+type Joint struct {
 	*Service
-	view   *backlog.View // as of the beginning
-	groups []*group      // sorted by key
-	use    reserve.Use
-	draft  *batches.Draft
-	edits  []*edit
+	View   *backlog.View // as of the beginning
+	Groups []*Group      // sorted by key
+	Use    reserve.Use
+	Draft  *batches.Draft
+	edits  []*Edit
 }
 
 // maxJoint limits the estimated bytes of one batch. A larger change continues in further batches.
 const maxJoint = 64 << 20
 
-// asLeader calls f with the turn held, once the service has a group table.
-func (s *Service) asLeader(ctx context.Context, f func() error) error {
+// AsLeader calls f with the turn held, once the service has a group table.
+func (s *Service) AsLeader(ctx context.Context, f func() error) error {
 	defer s.nudgeIfIdle()
 	for {
-		err := s.turn.Do(ctx, func() (err error) {
-			if t := s.table.Load(); t == nil || t.term.Err() != nil || s.open.Err() != nil {
-				_, err = s.refresh(ctx)
-			}
+		err := s.Turn.Do(ctx, func() error {
+			err := s.NeedTable(ctx)
 			if err == nil {
 				err = s.attachAll(ctx)
 			}
@@ -50,6 +49,14 @@ func (s *Service) asLeader(ctx context.Context, f func() error) error {
 	}
 }
 
+// NeedTable reads the groups from the log, unless there is a group table of this term. The caller holds the turn.
+func (s *Service) NeedTable(ctx context.Context) (err error) {
+	if t := s.table.Load(); t == nil || t.term.Err() != nil || s.open.Err() != nil {
+		_, err = s.refresh(ctx)
+	}
+	return err
+}
+
 // nudgeIfIdle wakes the upkeep, unless an active group brings its next step soon anyway. Each step visits all active groups.
 func (s *Service) nudgeIfIdle() {
 	active, _ := s.agenda.next()
@@ -58,9 +65,9 @@ func (s *Service) nudgeIfIdle() {
 	}
 }
 
-// groupsFor returns some groups in the order in which batches claim them, and adds the missing ones to the group table.
+// GroupsFor returns some groups in the order in which batches claim them, and adds the missing ones to the group table.
 // The caller holds the turn.
-func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
+func (s *Service) GroupsFor(keys []pops.Key) (groups []*Group) {
 	t := s.table.Load()
 	for _, k := range slices.Compact(slices.SortedFunc(slices.Values(keys), pops.Key.Compare)) {
 		if t.group(k) == nil {
@@ -71,19 +78,19 @@ func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
 	return groups
 }
 
-// jointly lets f change some groups, and stores what it leaves. The caller holds the turn.
-func (s *Service) jointly(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*joint) error) error {
-	return s.jointlyUnseen(ctx, keys, use, func(j *joint) error {
-		for _, g := range j.groups {
-			g.describe(j.view.Jobs)
+// Jointly lets f change some groups, and stores what it leaves. The caller holds the turn.
+func (s *Service) Jointly(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*Joint) error) error {
+	return s.JointlyUnseen(ctx, keys, use, func(j *Joint) error {
+		for _, g := range j.Groups {
+			g.Describe(j.View.Jobs)
 		}
 		return f(j)
 	})
 }
 
-// jointlyUnseen is jointly with a view that lacks the groups. So its cost does not grow with their jobs.
-func (s *Service) jointlyUnseen(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*joint) error) error {
-	return s.jointlyAhead(ctx, keys, use, func(j *joint) error {
+// JointlyUnseen is jointly with a view that lacks the groups. So its cost does not grow with their jobs.
+func (s *Service) JointlyUnseen(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*Joint) error) error {
+	return s.jointlyAhead(ctx, keys, use, func(j *Joint) error {
 		if err := j.awaitEdits(ctx); err != nil {
 			return err
 		}
@@ -91,11 +98,11 @@ func (s *Service) jointlyUnseen(ctx context.Context, keys []pops.Key, use reserv
 	})
 }
 
-// jointlyAhead is jointlyUnseen that does not wait for the disk. So the queues may lack the records of the last edits.
-func (s *Service) jointlyAhead(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*joint) error) error {
+// jointlyAhead is JointlyUnseen that does not wait for the disk. So the queues may lack the records of the last edits.
+func (s *Service) jointlyAhead(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*Joint) error) error {
 	return s.withCopies(ctx, func(src source) error {
-		j := &joint{Service: s, view: src.newView(), groups: s.groupsFor(keys), use: use, draft: s.batches.NewDraft()}
-		return whilePaused(ctx, j.groups, func() error {
+		j := &Joint{Service: s, View: src.newView(), Groups: s.GroupsFor(keys), Use: use, Draft: s.batches.NewDraft()}
+		return whilePaused(ctx, j.Groups, func() error {
 			if err := j.catchUp(ctx); err != nil {
 				return err
 			}
@@ -105,21 +112,18 @@ func (s *Service) jointlyAhead(ctx context.Context, keys []pops.Key, use reserve
 			if err := f(j); err != nil {
 				return err
 			}
-			return j.commit(ctx)
+			return j.Commit(ctx)
 		})
 	})
 }
 
 // catchUp makes the groups' memory and their offsets agree.
-func (j *joint) catchUp(ctx context.Context) error {
-	for _, g := range j.groups {
-		err := g.exclusively(ctx, func() error {
+func (j *Joint) catchUp(ctx context.Context) error {
+	for _, g := range j.Groups {
+		err := g.Exclusively(ctx, func() error {
 			g.readNews()
 			g.dropTrimmed()
-			if err := g.followResets(ctx); err != nil {
-				return err
-			}
-			return g.writeAcks(ctx) // after the marks of a reset, they would hide messages
+			return g.catchUp(ctx) // after the marks of a reset, lazy acknowledgements would hide messages
 		})
 		if err != nil {
 			return err
@@ -129,68 +133,68 @@ func (j *joint) catchUp(ctx context.Context) error {
 }
 
 // awaitEdits waits until the queues have all records so far. It releases the locks meanwhile.
-func (j *joint) awaitEdits(ctx context.Context) error {
+func (j *Joint) awaitEdits(ctx context.Context) error {
 	written := int64(0)
-	for _, g := range j.groups {
+	for _, g := range j.Groups {
 		written = max(written, g.written)
 	}
 	j.unlock()
 	defer j.lock()
-	if err := j.store.WaitWritten(ctx); err != nil {
+	if err := j.Store.WaitWritten(ctx); err != nil {
 		return err
 	}
 	return j.awaitRecords(ctx, written)
 }
 
-func (j *joint) lock() {
-	for _, g := range j.groups {
+func (j *Joint) lock() {
+	for _, g := range j.Groups {
 		g.mu.Lock()
 	}
 }
 
-func (j *joint) unlock() {
-	for _, g := range j.groups {
+func (j *Joint) unlock() {
+	for _, g := range j.Groups {
 		g.mu.Unlock()
 	}
 }
 
-// edit returns a group's part of the present batch.
-func (j *joint) edit(k pops.Key) *edit {
+// Edit returns a group's part of the present batch.
+func (j *Joint) Edit(k pops.Key) *Edit {
 	for _, e := range slices.Backward(j.edits) {
-		if e.g.Key == k {
+		if e.Group.Key == k {
 			return e
 		}
 	}
-	e := j.table.Load().group(k).editIn(j.draft)
+	e := j.table.Load().group(k).editIn(j.Draft)
 	j.edits = append(j.edits, e)
 	return e
 }
 
-// full reports whether the batch should take no more.
-func (j *joint) full() bool {
+// Full reports whether the batch should take no more.
+func (j *Joint) Full() bool {
 	const markSize = 32 // bytes, about
 	size := 0
 	for _, e := range j.edits {
-		size += e.bytes + len(e.revives)*worstRollCost + (len(e.marks)+len(e.jobs))*markSize
+		size += e.bytes + len(e.revives)*worstRollCost + (len(e.Marks)+len(e.jobs))*markSize
 	}
-	most := min(maxJoint, j.store.Encoder().MaxBatch/2)
-	if j.use == reserve.None || j.use == reserve.Freeing { // it must fit under any limit on the disk, and waste little of a segment
-		most = min(most, j.store.Encoder().MaxRun/8)
+	most := min(maxJoint, j.Store.Encoder().MaxBatch/2)
+	if j.Use == reserve.None || j.Use == reserve.Freeing { // it must fit under any limit on the disk, and waste little of a segment
+		most = min(most, j.Store.Encoder().MaxRun/8)
 	}
 	return int64(size) >= most
 }
 
-// makeRoom begins another batch if the present one is full.
-func (j *joint) makeRoom(ctx context.Context) error {
-	if !j.full() {
+// MakeRoom begins another batch if the present one is full.
+func (j *Joint) MakeRoom(ctx context.Context) error {
+	if !j.Full() {
 		return nil
 	}
-	return j.commit(ctx)
+	return j.Commit(ctx)
 }
 
-// commit stores the present batch, and begins another. It releases the locks meanwhile.
-func (j *joint) commit(ctx context.Context) error {
-	if len(j.edits)+len(j.draft.Offsets) == 0 {
+// Commit stores the present batch, and begins another. It releases the locks meanwhile.
+func (j *Joint) Commit(ctx context.Context) error {
+	if len(j.edits)+len(j.Draft.Offsets) == 0 {
 		return nil
 	}
 	defer j.end()
@@ -202,65 +206,80 @@ func (j *joint) commit(ctx context.Context) error {
 	j.unlock()
 	defer j.lock()
 	for _, e := range j.edits {
-		e.g.mu.Lock()
+		e.Group.mu.Lock()
 		e.list()
-		e.g.mu.Unlock()
+		e.Group.mu.Unlock()
 	}
 	if err := cmp.Or(ctx.Err(), context.Cause(j.table.Load().term)); err != nil {
 		return err
 	}
-	if err := j.draft.SplitOffsets(); err != nil {
+	if err := j.Draft.SplitOffsets(); err != nil {
 		return err
 	}
-	j.draft.MayUse(j.use)
-	j.draft.Hurry() // deletion may wait for the turn
-	if j.use == reserve.Freeing {
-		j.draft.Move()
+	j.Draft.MayUse(j.Use)
+	j.Draft.Hurry() // deletion may wait for the turn
+	if j.Use == reserve.Freeing {
+		j.Draft.Move()
 	}
-	if keeps, _ := j.store.KeepsLetters(); keeps { // a redrive must work in a store that is full of dead letters
-		j.draft.Change().Replaces = true
+	if keeps, _ := j.Store.KeepsLetters(); keeps { // a redrive must work in a store that is full of dead letters
+		j.Draft.Change().Replaces = true
 	}
-	j.markUnsaved()
-	return j.store.Commit(ctx, j.draft)
+	j.offsets.markUnsaved()
+	return j.Store.Commit(ctx, j.Draft)
 }
 
 // end applies the batch to the memory if it is stored, and drops it.
-func (j *joint) end() {
+func (j *Joint) end() {
 	for _, e := range j.edits {
 		e.end()
 	}
-	j.draft.Release()
-	j.edits, j.draft = nil, j.batches.NewDraft()
+	j.Draft.Release()
+	j.edits, j.Draft = nil, j.batches.NewDraft()
 }
 
-// endCopy ends a retry, whether it is a job or unread.
-func (j *joint) endCopy(p pops.Place) {
-	e := j.edit(p.Key)
-	if gq := e.g.groupQueue(p.QueueKey); gq.jobs[p.Offset] != nil {
-		e.finish(gq.jobs[p.Offset])
+// EndCopy ends a retry, whether it is a job or unread.
+func (j *Joint) EndCopy(p pops.Place) {
+	e := j.Edit(p.Key)
+	if gq := e.Group.QueueAt(p.QueueKey); gq.Jobs[p.Offset] != nil {
+		e.finish(gq.Jobs[p.Offset])
 	} else {
-		e.markDone(gq, p.Offset)
+		e.MarkDone(gq, p.Offset)
 	}
 }
 
-// passEnded moves a group's offsets past the ended records at the front of some queues, because RocketMQ reads no marks.
+// PassEnded moves a group's offsets past the ended records at the front of some queues, because RocketMQ reads no marks.
 // A failure is only logged. The caller holds the turn.
-func (s *Service) passEnded(ctx context.Context, k pops.Key, from ...pops.From) {
+func (s *Service) PassEnded(ctx context.Context, k pops.Key, from ...pops.From) {
 	g := s.table.Load().group(k)
-	s.complain(g.exclusively(ctx, func() error {
-		e := g.newEdit()
-		for _, gq := range g.groupQueues {
-			first, _ := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID))
-			next := max(first, gq.next)
-			if !slices.Contains(from, gq.From) || !gq.done[next] || g.storedOffset(gq) != gq.saved {
+	s.Complain(g.Exclusively(ctx, func() error {
+		e := g.NewEdit()
+		for _, gq := range g.Queues {
+			first, _ := g.Store.Visible(g.Store.Reader().Queue(gq.Topic, gq.ID))
+			next := max(first, gq.Next)
+			if !slices.Contains(from, gq.From) || !gq.Done[next] || g.storedOffset(gq) != gq.Saved {
 				continue
 			}
-			for gq.next = next; gq.done[gq.next]; {
-				gq.next++
+			for gq.Next = next; gq.Done[gq.Next]; {
+				gq.Next++
 			}
-			g.alert(gq)
-			e.setOffset(gq, pops.MarkPassed, gq.floor())
+			g.Alert(gq)
+			e.SetOffset(gq, pops.MarkPassed, gq.Floor())
 		}
-		return e.commit(ctx)
+		return e.Commit(ctx)
 	}))
+}
+
+// WithRoom calls write, which adds records while it holds the turn. If a limit makes it wait, it waits here, where deletion can go on,
+// and calls write again. So write must continue where it has stopped.
+func (s *Service) WithRoom(ctx context.Context, write func() error) error {
+	for {
+		err := write()
+		short, mustWait := errors.AsType[*change.RoomError](err)
+		if !mustWait {
+			return err
+		}
+		if err := s.Store.AwaitRoom(ctx, short); err != nil {
+			return err
+		}
+	}
 }

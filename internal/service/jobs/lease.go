@@ -6,14 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -29,13 +34,10 @@ type Stored struct {
 	StoreTimestamp int64 // ms
 
 	topic     string           // for Request.Check
-	original  backlog.Original // not set by readBulk
-	rank      rank             // not set by readBulk
-	lastError string
+	Origin    backlog.Original // not set by readBulk
+	Rank      board.Rank       // not set by readBulk
+	LastError string           // the text of the job's last failure, or ""
 }
-
-// LastError returns the text of the job's last failure, or "".
-func (s *Stored) LastError() string { return s.lastError }
 
 // Delivery is one attempt at a job.
 type Delivery struct {
@@ -54,20 +56,20 @@ func (d *Delivery) Original() backlog.Original {
 	if d.source == pops.FromTopic {
 		return backlog.Original{QueueID: d.queueID, Offset: d.offset, StoreTime: d.StoreTimestamp}
 	}
-	return d.original
+	return d.Origin
 }
 
 // Lease is the right to settle a job.
 type Lease struct {
 	queue   *Queue
-	group   *group
-	job     *job // may stand for another message once the lease has ended
+	group   *Group
+	job     *board.Job // may stand for another message once the lease has ended
 	offset  int64
 	number  uint32
 	queueID int32
 }
 
-// check returns an error unless the lease holds. The caller holds group.mu.
+// check returns an error unless the lease holds. The caller holds Group.mu.
 func (l Lease) check(now int64) error {
 	g, j := l.group, l.job
 	var why error
@@ -76,9 +78,9 @@ func (l Lease) check(now int64) error {
 		why = context.Cause(l.queue.open)
 	case g.term.Err() != nil:
 		why = context.Cause(g.term)
-	case j.lease != l.number || !j.endsAfter(now):
+	case j.Lease != l.number || !j.EndsAfter(now):
 		why = errLeaseOver
-	case j.state == cancelled:
+	case j.State == board.Cancelled:
 		why = errWasCancelled
 	default:
 		return nil
@@ -88,8 +90,8 @@ func (l Lease) check(now int64) error {
 
 // admit waits until the jobs of some leases can be edited, and checks the leases at the time of the caller's request. The caller
 // holds mu.
-func (g *group) admit(ctx context.Context, now int64, leases ...Lease) error {
-	for g.pauses > 0 || slices.ContainsFunc(leases, func(l Lease) bool { return l.job.claimed }) {
+func (g *Group) admit(ctx context.Context, now int64, leases ...Lease) error {
+	for g.pauses > 0 || slices.ContainsFunc(leases, func(l Lease) bool { return l.job.Claimed }) {
 		if err := g.await(ctx); err != nil {
 			return err
 		}
@@ -108,14 +110,14 @@ var (
 )
 
 // settle is use for an answer, with which the worker ends the lease.
-func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
+func (l Lease) settle(ctx context.Context, f func(*Group, *board.Job) error) error {
 	return l.use(ctx, true, f)
 }
 
-// use calls f with group.mu held, if the lease holds. It then waits for the sync of what f has written.
-func (l Lease) use(ctx context.Context, isAnswer bool, f func(*group, *job) error) error {
+// use calls f with Group.mu held, if the lease holds. It then waits for the sync of what f has written.
+func (l Lease) use(ctx context.Context, isAnswer bool, f func(*Group, *board.Job) error) error {
 	written := int64(0)
-	err := l.useLocked(ctx, isAnswer, func(g *group, j *job) error {
+	err := l.useLocked(ctx, isAnswer, func(g *Group, j *board.Job) error {
 		before := g.written
 		err := f(g, j)
 		if g.written > before {
@@ -126,10 +128,10 @@ func (l Lease) use(ctx context.Context, isAnswer bool, f func(*group, *job) erro
 	if err != nil || written == 0 {
 		return err
 	}
-	return l.group.store.AwaitSync(ctx, written)
+	return l.group.Store.AwaitSync(ctx, written)
 }
 
-func (l Lease) useLocked(ctx context.Context, isAnswer bool, f func(*group, *job) error) error {
+func (l Lease) useLocked(ctx context.Context, isAnswer bool, f func(*Group, *board.Job) error) error {
 	if l.group == nil {
 		return errNoLease
 	}
@@ -139,7 +141,7 @@ func (l Lease) useLocked(ctx context.Context, isAnswer bool, f func(*group, *job
 	if err := l.queue.applyResets(ctx); err != nil {
 		return err
 	}
-	now := l.group.store.Now()
+	now := l.group.Store.Now()
 	l.group.lockSoon()
 	defer l.group.mu.Unlock()
 	if err := l.group.admit(ctx, now, l); err != nil {
@@ -152,8 +154,8 @@ func (l Lease) useLocked(ctx context.Context, isAnswer bool, f func(*group, *job
 		l.setAnswering(true)
 		defer l.setAnswering(false)
 	}
-	if l.job.state == refused {
-		l.group.schedule(l.job, running, l.job.deadline)
+	if l.job.State == board.Refused {
+		l.group.Schedule(l.job, board.Running, l.job.Deadline)
 	}
 	return f(l.group, l.job)
 }
@@ -189,35 +191,23 @@ func (l Lease) ackWithRoom(ctx context.Context) error {
 }
 
 func (l Lease) ack(ctx context.Context) error {
-	return l.settle(ctx, func(g *group, j *job) error {
-		if g.ackInMemory(j) {
+	return l.settle(ctx, func(g *Group, j *board.Job) error {
+		if g.AckInMemory(j) {
 			return nil
 		}
-		e, overtakes := g.newEdit(), g.overtakes(j)
+		e, overtakes := g.NewEdit(), g.Overtakes(j)
 		e.ack(j)
-		err := e.commit(ctx)
-		if errors.Is(err, syscall.ENOSPC) && !overtakes && leased.has(j.state) {
-			g.schedule(j, refused, j.deadline)
+		err := e.Commit(ctx)
+		if errors.Is(err, syscall.ENOSPC) && !overtakes && board.Leased.Has(j.State) {
+			g.Schedule(j, board.Refused, j.Deadline)
 		}
 		return err
 	})
 }
 
-// ackInMemory finishes a job unless that needs a record, and reports whether it has.
-func (g *group) ackInMemory(j *job) bool {
-	if j.logged != notLogged || g.overtakes(j) {
-		return false
-	}
-	if j.line != nil {
-		g.lines.ackLazily(j)
-	}
-	g.finishInMemory(j)
-	return true
-}
-
 // ack finishes a job for its worker.
-func (e *edit) ack(j *job) {
-	overtakes := e.g.overtakes(j)
+func (e *Edit) ack(j *board.Job) {
+	overtakes := e.Group.Overtakes(j)
 	e.finish(j)
 	if overtakes {
 		e.rememberOvertaker(j)
@@ -231,44 +221,44 @@ func (l Lease) Retry(ctx context.Context, after time.Duration, cause error) erro
 }
 
 func (l Lease) retry(ctx context.Context, after time.Duration, lastError string) error {
-	return l.settle(ctx, func(g *group, j *job) error {
-		e := g.newEdit()
-		copyIsDue := after == 0 && g.needsCopy(j)
+	return l.settle(ctx, func(g *Group, j *board.Job) error {
+		e := g.NewEdit()
+		copyIsDue := after == 0 && g.NeedsCopy(j)
 		moved := false
-		if g.exhausted(j) || copyIsDue {
+		if g.Exhausted(j) || copyIsDue {
 			moved = e.move(j, false, lastError) == nil
 		}
 		if !moved {
-			e.delay(j, attemptRecord{j.tries, forRetry, g.store.Now() + millis(after), lastError})
+			e.Delay(j, board.AttemptRecord{Tries: j.Tries, Waits: board.ForRetry, Deadline: g.Store.Now() + millis(after), LastError: lastError})
 		}
-		return e.commit(ctx)
+		return e.Commit(ctx)
 	})
 }
 
-// delay ends a job's lease, and lets it wait for a retry.
-func (e *edit) delay(j *job, a attemptRecord) {
-	e.record(j, a)
-	e.then(func() { j.endReceipt(-1) })
-	e.then(e.g.queue.wake)
+// Delay ends a job's lease, and lets it wait for a retry.
+func (e *Edit) Delay(j *board.Job, a board.AttemptRecord) {
+	e.Record(j, a)
+	e.Then(func() { j.EndReceipt(-1) })
+	e.Then(e.Group.queue.wake)
 }
 
 // Postpone ends the lease, and takes its attempt back. The job comes again after a time.
 func (l Lease) Postpone(ctx context.Context, after time.Duration) error {
 	return l.outlast(ctx, func(ctx context.Context) error {
-		return l.settle(ctx, func(g *group, j *job) error {
-			e := g.newEdit()
+		return l.settle(ctx, func(g *Group, j *board.Job) error {
+			e := g.NewEdit()
 			e.uncount(j)
-			e.delay(j, attemptRecord{tries: j.tries - 1, waits: forRetry, deadline: g.store.Now() + millis(after)})
-			return e.commit(ctx)
+			e.Delay(j, board.AttemptRecord{Tries: j.Tries - 1, Waits: board.ForRetry, Deadline: g.Store.Now() + millis(after)})
+			return e.Commit(ctx)
 		})
 	})
 }
 
 // uncount prepares the log for a record with one attempt less. The higher count of a mark would otherwise hold.
-func (e *edit) uncount(j *job) {
-	markMayCountAttempt := e.g.unclean || j.hasMark()
-	if j.gq.IsRead() && markMayCountAttempt {
-		e.marks = j.appendHeld(e.marks, attemptRecord{tries: j.tries - 1})
+func (e *Edit) uncount(j *board.Job) {
+	markMayCountAttempt := e.Group.unclean || j.HasMark()
+	if j.Queue.IsRead() && markMayCountAttempt {
+		e.Marks = j.AppendHeld(e.Marks, board.AttemptRecord{Tries: j.Tries - 1})
 	}
 }
 
@@ -276,33 +266,33 @@ func (e *edit) uncount(j *job) {
 func (l Lease) Release(ctx context.Context) error { return l.outlast(ctx, l.giveBack) }
 
 func (l Lease) giveBack(ctx context.Context) error {
-	return l.settle(ctx, func(g *group, j *job) error {
-		if j.logged == notLogged {
-			j.tries--
+	return l.settle(ctx, func(g *Group, j *board.Job) error {
+		if j.Logged == board.NotLogged {
+			j.Tries--
 			g.handBack(j)
 			return nil
 		}
-		e := g.newEdit()
+		e := g.NewEdit()
 		e.uncount(j)
-		e.record(j, attemptRecord{tries: j.tries - 1, deadline: min(j.since, g.store.Now())})
-		e.then(func() { g.handBack(j) })
-		return e.commit(ctx)
+		e.Record(j, board.AttemptRecord{Tries: j.Tries - 1, Deadline: min(j.Since, g.Store.Now())})
+		e.Then(func() { g.handBack(j) })
+		return e.Commit(ctx)
 	})
 }
 
 // handBack lets a job come again at once, in place.
-func (g *group) handBack(j *job) {
-	g.wait(j)
-	j.deadline = min(j.since, g.store.Now()) // or recording it would hide it
-	j.endReceipt(-1)
+func (g *Group) handBack(j *board.Job) {
+	g.Wait(j)
+	j.Deadline = min(j.Since, g.Store.Now()) // or recording it would hide it
+	j.EndReceipt(-1)
 }
 
 // Extend makes the lease end d from now.
 func (l Lease) Extend(ctx context.Context, d time.Duration) error {
-	return l.use(ctx, false, func(g *group, j *job) error {
-		e := g.newEdit()
-		e.record(j, j.until(g.store.Now()+millis(d)))
-		return e.commit(ctx)
+	return l.use(ctx, false, func(g *Group, j *board.Job) error {
+		e := g.NewEdit()
+		e.Record(j, j.Until(g.Store.Now()+millis(d)))
+		return e.Commit(ctx)
 	})
 }
 
@@ -312,10 +302,10 @@ func (l Lease) Reject(ctx context.Context) error { return l.RejectFor(ctx, nil) 
 // RejectFor is Reject with a cause, which may be nil.
 func (l Lease) RejectFor(ctx context.Context, cause error) error {
 	lastError := errorText(cause)
-	return l.settle(ctx, func(g *group, j *job) error {
-		e := g.newEdit()
+	return l.settle(ctx, func(g *Group, j *board.Job) error {
+		e := g.NewEdit()
 		err := e.move(j, true, lastError)
-		return cmp.Or(err, e.commit(ctx)) // after a failure, commit only ends the empty edit
+		return cmp.Or(err, e.Commit(ctx)) // after a failure, commit only ends the empty edit
 	})
 }
 
@@ -339,7 +329,7 @@ func (s *Service) Commit(ctx context.Context, d *batches.Draft, a Acks) error {
 		return d.Commit(ctx)
 	}
 	for _, l := range a.leases {
-		if l.group == nil || l.group.Service != s {
+		if l.group == nil || l.group.shared != s.shared {
 			return fmt.Errorf("%w: %w", ErrExpired, errNoLease)
 		}
 		if err := l.queue.applyResets(ctx); err != nil {
@@ -364,7 +354,7 @@ func commitLeases(ctx context.Context, d *batches.Draft, leases []Lease) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err := g.admit(ctx, g.store.Now(), leases[:n]...); err != nil {
+	if err := g.admit(ctx, g.Store.Now(), leases[:n]...); err != nil {
 		for _, l := range leases[:n] {
 			l.freeKey()
 		}
@@ -375,7 +365,7 @@ func commitLeases(ctx context.Context, d *batches.Draft, leases []Lease) error {
 	e := g.editIn(d)
 	defer e.end()
 	for _, l := range leases[:n] {
-		if !l.job.claimed { // else it is listed twice
+		if !l.job.Claimed { // else it is listed twice
 			e.finish(l.job)
 		}
 	}
@@ -386,3 +376,37 @@ func commitLeases(ctx context.Context, d *batches.Draft, leases []Lease) error {
 	defer g.mu.Lock()
 	return commitLeases(ctx, d, leases[n:])
 }
+
+// freeKey follows a worker's answer. If its job was cancelled, the next job of the key may start. The caller holds Group.mu.
+func (l Lease) freeKey() {
+	if l.job.Lease == l.number && l.job.State == board.Cancelled {
+		l.group.Finish(l.job)
+	}
+}
+
+// The text of a job's last failure is stored in the same batch as the failure: in the job's check point or mark, or in its copy.
+// Each later check point and copy repeats it. The memory holds only the texts that the jobs' own records lack.
+
+// MaxErrorText limits the text of a failure, in bytes. With it, a check point still fits into the smallest segment.
+const MaxErrorText = 1024
+
+// errorText returns the text of an error, which may be nil, in a form that a property can hold.
+func errorText(cause error) string {
+	if cause == nil {
+		return ""
+	}
+	var text strings.Builder
+	for _, c := range fmt.Sprint(cause) { // unlike Error, it outlasts a nil pointer
+		if unicode.IsControl(c) && !strings.ContainsRune("\n\r\t", c) {
+			c = utf8.RuneError
+		}
+		if text.Len()+utf8.RuneLen(c) > MaxErrorText {
+			break
+		}
+		text.WriteRune(c)
+	}
+	return text.String()
+}
+
+// readsLetters reports whether the group works on the dead letters of another one. Its jobs then begin with their errors.
+func (g *Group) readsLetters() bool { return strings.HasPrefix(g.Topic, names.DeadLetterPrefix) }

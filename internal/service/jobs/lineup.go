@@ -4,14 +4,13 @@ import (
 	"context"
 	"hash/maphash"
 	"math"
-	"strconv"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// This file finds the keys and ranks of an ordered group's jobs in their records; order.go has the rule.
+// This file finds the keys and ranks of an ordered group's jobs in their records; package board has the rule.
 
 // MaxWaiting is how many jobs of a group may wait for older ones before it stops reading its topic. Only tests change it.
 var MaxWaiting = 1 << 20
@@ -19,35 +18,16 @@ var MaxWaiting = 1 << 20
 var keySeed = maphash.MakeSeed()
 
 // lineFor returns the line of a message as its worker sees it, or nil if it has no key. The caller must join it.
-func (g *group) lineFor(read *Stored) *line {
+func (g *Group) lineFor(read *Stored) *board.Line {
 	hash := uint64(0)
-	if g.order == ByKey {
+	if g.Order == board.ByKey {
 		key := read.Message.OrderKey()
 		if key == "" {
 			return nil
 		}
 		hash = max(1, maphash.String(keySeed, key))
 	}
-	return g.lines.lineOf(g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: read.Message.QueueID}), hash)
-}
-
-// String returns the value of the property reserved.Rank.
-func (r rank) String() string {
-	return strconv.FormatInt(r.place, 10) + " " + strconv.Itoa(int(r.tie))
-}
-
-// parseRank reads a value of the property reserved.Rank.
-func parseRank(text string) (_ rank, ok bool) {
-	first, second, _ := strings.Cut(text, " ")
-	place, err := strconv.ParseInt(first, 10, 64)
-	if err != nil || place < -1 {
-		return rank{}, false
-	}
-	tie, err := strconv.ParseInt(second, 10, 32)
-	if err != nil || tie < 0 {
-		return rank{}, false
-	}
-	return rank{place, int32(tie)}, true
+	return g.Lines.LineOf(g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: read.Message.QueueID}), hash)
 }
 
 // lineUp reports whether all jobs and retry copies of the group have their lines. Until then, no job may start.
@@ -59,63 +39,63 @@ func (r *round) lineUp(ctx context.Context) bool {
 		r.failure = err
 		return false
 	}
-	if len(r.unlined) > 0 {
+	if len(r.Unlined) > 0 {
 		r.again = true
 		return false
 	}
-	for _, gq := range r.retryQueues() {
-		if gq.active && !r.takeNew(gq) {
+	for _, gq := range r.RetryQueues() {
+		if gq.Active && !r.takeNew(gq) {
 			r.again = r.again || r.full()
 			return false
 		}
 	}
-	lostCopyIsDue := r.firstDue(r.now) != nil // endSoon has asked for another round
+	lostCopyIsDue := r.FirstDue(r.now) != nil // endSoon has asked for another round
 	return !lostCopyIsDue
 }
 
 // awaitCopies reports whether the retry queue has the group's own copies. Otherwise it waits for them, and releases mu meanwhile.
 func (r *round) awaitCopies(ctx context.Context) bool {
-	rd := r.store.Reader()
+	rd := r.Store.Reader()
 	if rd.Dispatched() >= r.copiedTo {
 		r.copiedTo = 0
-		r.look(r.retryQueues()[0])
+		r.look(r.RetryQueues()[0])
 		return true
 	}
 	r.mu.Unlock()
-	_ = r.store.WaitReadable(ctx) // if dispatch is stalled, the growth of the retry queue wakes a receiver later
+	_ = r.Store.WaitReadable(ctx) // if dispatch is stalled, the growth of the retry queue wakes a receiver later
 	r.mu.Lock()
 	r.again = rd.Dispatched() >= r.copiedTo
 	return false
 }
 
 // joinLines reads the keys of at most n jobs that have come from the log.
-func (g *group) joinLines(n int) error {
-	for ; n > 0 && len(g.unlined) > 0; n-- {
-		if err := g.joinLine(g.unlined[0]); err != nil {
+func (g *Group) joinLines(n int) error {
+	for ; n > 0 && len(g.Unlined) > 0; n-- {
+		if err := g.JoinLine(g.Unlined[0]); err != nil {
 			return err
 		}
-		g.unlined = g.unlined[1:]
+		g.Unlined = g.Unlined[1:]
 	}
-	if len(g.unlined) == 0 {
-		g.unlined = nil
+	if len(g.Unlined) == 0 {
+		g.Unlined = nil
 	}
 	return nil
 }
 
-func (g *group) joinAllLines() error { return g.joinLines(math.MaxInt) }
+func (g *Group) joinAllLines() error { return g.joinLines(math.MaxInt) }
 
-// joinLine gives a job its line. One whose record is gone gets none: the attempt to hand it out deals with that.
-func (g *group) joinLine(j *job) error {
-	logStart, _ := g.store.Reader().Bounds()
-	if j.line != nil || j.gq.jobs[j.offset] != j || j.physical < logStart {
+// JoinLine gives a job its line. One whose record is gone gets none: the attempt to hand it out deals with that.
+func (g *Group) JoinLine(j *board.Job) error {
+	logStart, _ := g.Store.Reader().Bounds()
+	if j.Line != nil || j.Queue.Jobs[j.Offset] != j || j.Physical < logStart {
 		return nil
 	}
-	wasPoppedWithoutOrder := j.gq.From == pops.FromTopic && j.hasPoint() && j.tries > 0 && !j.hasKeyedPoint()
-	if g.order == InRuns && wasPoppedWithoutOrder { // RocketMQ's ordered pops do not wait for it
+	wasPoppedWithoutOrder := j.Queue.From == pops.FromTopic && j.HasPoint() && j.Tries > 0 && !j.HasKeyedPoint()
+	if g.Order == board.InRuns && wasPoppedWithoutOrder { // RocketMQ's ordered pops do not wait for it
 		return nil
 	}
-	if j.gq.From == pops.FromTopic && g.order != ByKey {
-		g.join(j, g.lines.lineOf(j.gq, 0), rank{j.offset, lastTie})
+	if j.Queue.From == pops.FromTopic && g.Order != board.ByKey {
+		g.Join(j, g.Lines.LineOf(j.Queue, 0), board.RankOf(j.Offset))
 		return nil
 	}
 	var read Stored
@@ -126,17 +106,17 @@ func (g *group) joinLine(j *job) error {
 		return err
 	}
 	if l := g.lineFor(&read); l != nil {
-		g.join(j, l, read.rank)
+		g.Join(j, l, read.Rank)
 	}
 	return nil
 }
 
 // takeLines hands out the waiting jobs of a queue's keys that may start. It reports false if one of them cannot start now.
-func (r *round) takeLines(gq *groupQueue, end int64) bool {
+func (r *round) takeLines(gq *board.Queue, end int64) bool {
 	for !r.full() {
 		j := r.nextInRun(gq, end)
 		if j == nil {
-			j = r.nextInLine(gq, end)
+			j = r.NextInLine(gq, end)
 		}
 		if j == nil || r.yieldsAt(j) {
 			return true
@@ -144,35 +124,35 @@ func (r *round) takeLines(gq *groupQueue, end int64) bool {
 		if !r.takeAgain(j) {
 			return false
 		}
-		gq.dropBusyLine()
+		gq.DropBusyLine()
 	}
 	return false
 }
 
 // mayRead reports whether the order lets the group look at the next message of a queue.
-func (r *round) mayRead(gq *groupQueue) bool {
+func (r *round) mayRead(gq *board.Queue) bool {
 	switch {
-	case r.order == Unordered || gq.From != pops.FromTopic:
+	case r.Order == board.Unordered || gq.From != pops.FromTopic:
 		return true
-	case r.order == ByKey:
+	case r.Order == board.ByKey:
 		return !r.isCrowded()
 	}
-	l := r.lines.ofQueue(gq)
-	return l.admits(rank{gq.next, lastTie}, r.runIn(l, gq))
+	l := r.Lines.OfQueue(gq)
+	return l.Admits(board.RankOf(gq.Next), r.runIn(l, gq))
 }
 
 // isCrowded reports whether so many jobs wait that the group must not read on. If no job is out, they all wait for unread messages.
-func (g *group) isCrowded() bool {
-	if g.lines.waiting < MaxWaiting/2 {
+func (g *Group) isCrowded() bool {
+	if g.Lines.Waiting < MaxWaiting/2 {
 		g.warnedOfCrowd = false
 	}
-	if g.lines.waiting < MaxWaiting || len(g.timeline) == 0 {
+	if g.Lines.Waiting < MaxWaiting || len(g.Timeline) == 0 {
 		return false
 	}
 	if !g.warnedOfCrowd {
 		g.warnedOfCrowd = true
-		g.logger.Warn("a work queue has paused reading, because too many messages wait behind blocked keys; finish or reject the jobs that block them",
-			"topic", g.Topic, "group", g.Name, "waiting", g.lines.waiting, "limit", MaxWaiting)
+		g.Logger.Warn("a work queue has paused reading, because too many messages wait behind blocked keys; finish or reject the jobs that block them",
+			"topic", g.Topic, "group", g.Name, "waiting", g.Lines.Waiting, "limit", MaxWaiting)
 	}
 	return true
 }

@@ -4,10 +4,11 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// news collects the queues of a group in which the store has changed something. Those who report a change must not wait for group.mu.
+// news collects the queues of a group in which the store has changed something. Those who report a change must not wait for Group.mu.
 type news struct {
 	some, all atomic.Bool // there is news of some queues, or of all
 
@@ -17,7 +18,7 @@ type news struct {
 }
 
 // notify tells a group that a queue has grown, or that its offset there has changed. The group may be nil.
-func (g *group) notify(k pops.QueueKey) {
+func (g *Group) notify(k pops.QueueKey) {
 	if g == nil {
 		return
 	}
@@ -36,7 +37,7 @@ func (g *group) notify(k pops.QueueKey) {
 }
 
 // readNews makes the receivers and the next tick look at the queues in the news. The caller holds mu.
-func (g *group) readNews() {
+func (g *Group) readNews() {
 	n := &g.news
 	if n.all.Load() { // a load is cheaper than a swap
 		n.all.Store(false)
@@ -56,21 +57,21 @@ func (g *group) readNews() {
 	n.queues = n.queues[:0]
 	n.mu.Unlock()
 	for _, k := range queues {
-		gq := g.byKey[k]
-		if gq == nil && g.queue != nil && k.IsRead() && g.store.Reader().Queue(g.TopicOf(k.From), k.ID) != nil {
-			gq = g.groupQueue(k)
+		gq := g.ByKey[k]
+		if gq == nil && g.queue != nil && k.IsRead() && g.Store.Reader().Queue(g.TopicOf(k.From), k.ID) != nil {
+			gq = g.QueueAt(k)
 		}
 		if gq != nil {
-			g.touch(gq)
+			g.Touch(gq)
 			g.look(gq)
 		}
 	}
 }
 
 // lookEverywhere makes the receivers and the next tick look at all queues.
-func (g *group) lookEverywhere() {
-	for _, gq := range g.groupQueues {
-		g.touch(gq)
+func (g *Group) lookEverywhere() {
+	for _, gq := range g.Queues {
+		g.Touch(gq)
 	}
 	if g.queue != nil {
 		g.known = -1
@@ -79,47 +80,47 @@ func (g *group) lookEverywhere() {
 }
 
 // findUnread finds the new queues and messages of an open group without waiting for the news.
-func (g *group) findUnread() {
-	rd := g.store.Reader()
+func (g *Group) findUnread() {
+	rd := g.Store.Reader()
 	if n := rd.QueuesAdded(); n != g.known {
 		g.known = n
 		for q := range rd.Queues(g.Topic) {
-			g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: q.ID()})
+			g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: q.ID()})
 		}
 	}
-	for _, gq := range g.groupQueues {
-		if !gq.active || !gq.watched {
+	for _, gq := range g.Queues {
+		if !gq.Active || !gq.Watched {
 			g.look(gq)
 		}
 	}
 }
 
 // look activates a queue of an open group if it has unread messages.
-func (g *group) look(gq *groupQueue) {
+func (g *Group) look(gq *board.Queue) {
 	if g.queue == nil || !gq.IsRead() {
 		return
 	}
-	q := g.store.Reader().Queue(gq.topic, gq.ID)
+	q := g.Store.Reader().Queue(gq.Topic, gq.ID)
 	if q == nil {
 		return
 	}
-	if !gq.watched {
-		gq.watched = true
-		g.touch(gq)
-		g.activate(gq)
-	} else if _, end := g.store.Visible(q); gq.next < end {
-		g.activate(gq)
-	} else if !gq.active {
+	if !gq.Watched {
+		gq.Watched = true
+		g.Touch(gq)
+		g.Activate(gq)
+	} else if _, end := g.Store.Visible(q); gq.Next < end {
+		g.Activate(gq)
+	} else if !gq.Active {
 		g.hasCaughtUp(gq)
 	}
 }
 
 // hasCaughtUp asks for news of a queue that seems to have no unread message, and reports whether it still has none.
-func (g *group) hasCaughtUp(gq *groupQueue) bool {
-	g.audiences.expect(gq.topic, gq.ID)
-	_, end := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID))
-	if gq.next < end {
-		g.activate(gq)
+func (g *Group) hasCaughtUp(gq *board.Queue) bool {
+	g.audiences.expect(gq.Topic, gq.ID)
+	_, end := g.Store.Visible(g.Store.Reader().Queue(gq.Topic, gq.ID))
+	if gq.Next < end {
+		g.Activate(gq)
 	}
-	return gq.next >= end
+	return gq.Next >= end
 }

@@ -2,30 +2,41 @@ package jobs
 
 import (
 	"context"
+	"maps"
+	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
+// catchUp obeys the offsets from outside, and stores the lazy acknowledgements. The caller has the group exclusively.
+func (g *Group) catchUp(ctx context.Context) error {
+	if err := g.followResets(ctx); err != nil {
+		return err
+	}
+	return g.writeAcks(ctx)
+}
+
 // followResets obeys the offsets that were set from outside. The caller has the group exclusively, or it is closed.
-func (g *group) followResets(ctx context.Context) error {
+func (g *Group) followResets(ctx context.Context) error {
 	q := g.queue
 	if q != nil {
 		q.hasResets.Store(false)
 		for k := range q.resets.Range {
-			g.touch(g.groupQueue(k.(pops.QueueKey)))
+			g.Touch(g.QueueAt(k.(pops.QueueKey)))
 		}
 	}
 	g.readNews()
-	for _, gq := range g.changedQueues {
+	for _, gq := range g.ChangedQueues {
 		to := g.storedOffset(gq)
 		if q == nil {
-			if to != gq.saved {
-				isFirstOffset := gq.saved < 0 && len(gq.jobs) == 0 // it takes nothing back
+			if to != gq.Saved {
+				isFirstOffset := gq.Saved < 0 && len(gq.Jobs) == 0 // it takes nothing back
 				g.diverged = g.diverged || !isFirstOffset
 				g.seek(gq, to) // a pull consumer may have the group now; the jobs with check points stay pending
-				for _, j := range gq.jobs {
+				for _, j := range gq.Jobs {
 					if g.isPassed(j) {
-						g.remove(j)
+						g.Finish(j)
 					}
 				}
 			}
@@ -35,7 +46,7 @@ func (g *group) followResets(ctx context.Context) error {
 		if ok {
 			to = asked.(int64)
 		}
-		setFromOutside := ok || to != gq.saved
+		setFromOutside := ok || to != gq.Saved
 		if gq.IsRead() && setFromOutside {
 			if err := g.reset(ctx, gq, max(0, to)); err != nil {
 				q.hasResets.Store(true)
@@ -48,30 +59,62 @@ func (g *group) followResets(ctx context.Context) error {
 }
 
 // isPassed reports whether the offset of a closed group was set past a job that only a mark holds.
-func (g *group) isPassed(j *job) bool {
-	return g.queue == nil && !j.hasPoint() && j.offset < g.storedOffset(j.gq)
+func (g *Group) isPassed(j *board.Job) bool {
+	return g.queue == nil && !j.HasPoint() && j.Offset < g.storedOffset(j.Queue)
 }
 
 // reset continues a queue at a queue offset. Only the jobs before both the old and the new offset stay. The offset is stored
 // first, so that a crash loses no job.
-func (g *group) reset(ctx context.Context, gq *groupQueue, to int64) error {
-	e, from := g.newEdit(), min(gq.saved, to)
-	e.restart(gq, to)
-	if goesBack := to < gq.next || gq.rewound; !goesBack {
-		e.keepCancelled(gq, to)
+func (g *Group) reset(ctx context.Context, gq *board.Queue, to int64) error {
+	e, from := g.NewEdit(), min(gq.Saved, to)
+	e.Restart(gq, to)
+	if goesBack := to < gq.Next || gq.Rewound; !goesBack {
+		e.KeepCancelled(gq, to)
 	}
-	if err := e.commit(ctx); err != nil {
+	if err := e.Commit(ctx); err != nil {
 		return err
 	}
-	ended := g.selectJobs(func(j *job) bool {
-		stays := j.offset < from && j.hasPoint()
-		return j.gq == gq && !stays
+	ended := g.SelectJobs(func(j *board.Job) bool {
+		stays := j.Offset < from && j.HasPoint()
+		return j.Queue == gq && !stays
 	})
-	return g.editEach(ctx, ended, func(e *edit, j *job) {
-		if !j.hasPoint() {
-			g.remove(j)
+	return g.editEach(ctx, ended, func(e *Edit, j *board.Job) {
+		if !j.HasPoint() {
+			g.Finish(j)
 		} else {
-			e.drop(j)
+			e.Drop(j)
 		}
 	})
+}
+
+// KeepCancelled cancels the unread messages from a queue offset on again, after a restart.
+func (e *Edit) KeepCancelled(gq *board.Queue, from int64) {
+	for _, at := range slices.Sorted(maps.Keys(gq.Cancelled)) {
+		if at >= from && gq.Done[at] {
+			e.CancelUnread(gq, at)
+		}
+	}
+}
+
+// CancelUnread lets the group pass over a record.
+func (e *Edit) CancelUnread(gq *board.Queue, at int64) {
+	e.MarkDone(gq, at)
+	if gq.From != pops.FromTopic {
+		e.MarkCancelled(gq, at, 1)
+		return
+	}
+	e.MarkCancelled(gq, at, 0)
+	e.Then(func() { gq.Cancelled.Add(at) })
+}
+
+// MarkCancelled lets the tools tell a cancelled job from an acknowledged one.
+func (e *Edit) MarkCancelled(gq *board.Queue, at int64, tries int32) {
+	e.Marks = append(e.Marks, pops.Mark{Kind: pops.MarkCancelled, Queue: gq.QueueKey, Offset: at, Tries: tries})
+}
+
+// ForgetMarks does to the memory what pops.MarkReset does to the log.
+func (g *Group) ForgetMarks(gq *board.Queue, saved int64) {
+	g.seek(gq, saved)
+	gq.MinPop, gq.PendingBefore, gq.Rewound, gq.Overtakers = gq.MaxPop+1, 0, false, nil
+	gq.ClearDone()
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -47,14 +48,14 @@ func FactorOf(g *config.Group) int32 {
 
 // ListedPriority returns the priority that the tables give to a group. With anyType, the topic need not have PriorityType.
 func (s *Service) ListedPriority(topic, group string, anyType bool) Priority {
-	found, err := s.setup.Get()
-	s.complain(err)
-	if !anyType && found.types[topic] != PriorityType {
+	kind, err := s.Tables.TypeOf(topic)
+	s.Complain(err)
+	if !anyType && kind != PriorityType {
 		return Priority{}
 	}
-	listed, err := s.listedGroups.Get()
-	s.complain(err)
-	return Priority{Factor: FactorOf(listed.special[group])}
+	listed, err := s.Tables.GroupOf(group)
+	s.Complain(err)
+	return Priority{Factor: FactorOf(listed)}
 }
 
 // nextLot steps through 0 to 99, so that any percentage is met exactly in 100 answers, and is spread evenly over them.
@@ -62,9 +63,9 @@ func nextLot(lot int32) int32 { return (lot + 61) % Always }
 
 // collectByPriority empties each queue before it looks at the next lower one.
 func (r *round) collectByPriority() {
-	if len(r.ranked) != len(r.groupQueues) {
-		r.ranked = slices.Clone(r.groupQueues)
-		slices.SortStableFunc(r.ranked, func(a, b *groupQueue) int { return cmp.Compare(b.ID, a.ID) })
+	if len(r.ranked) != len(r.Queues) {
+		r.ranked = slices.Clone(r.Queues)
+		slices.SortStableFunc(r.ranked, func(a, b *board.Queue) int { return cmp.Compare(b.ID, a.ID) })
 	}
 	first := r.lot < r.Priority.RetriesFirst
 	for _, retries := range [...]bool{first, !first} {
@@ -75,7 +76,7 @@ func (r *round) collectByPriority() {
 			if r.full() {
 				return
 			}
-			if retries == (gq.From != pops.FromTopic) && gq.active && r.reads(gq) {
+			if retries == (gq.From != pops.FromTopic) && gq.Active && r.reads(gq) {
 				r.takeFrom(gq)
 			}
 		}

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"unicode"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
@@ -22,11 +25,11 @@ import (
 
 // Queue is an open group. It outlives group tables.
 type Queue struct {
-	service  *Service
+	Service  *Service
 	key      pops.Key
 	read     []string // the topics that it reads
 	config   Config
-	names    pointNames
+	names    listing.PointNames
 	seal     [sealSize]byte  // see ticket.go
 	open     context.Context // ends when the queue closes
 	close    context.CancelCauseFunc
@@ -44,36 +47,36 @@ type Queue struct {
 }
 
 // groupPointer is an atomic.Pointer[group] that builds quickly. With the generic type, each package that can reach a store would
-// compile wrappers for the 180 methods that a group gets by embedding.
+// compile wrappers for the many methods that a group gets by embedding.
 type groupPointer struct{ value atomic.Value }
 
-func (p *groupPointer) Store(g *group) { p.value.Store(g) }
+func (p *groupPointer) Store(g *Group) { p.value.Store(g) }
 
-func (p *groupPointer) Load() *group {
-	g, _ := p.value.Load().(*group)
+func (p *groupPointer) Load() *Group {
+	g, _ := p.value.Load().(*Group)
 	return g
 }
 
 // Open opens a group.
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
-	q := &Queue{service: s, key: pops.Key{Topic: topic, Name: name}, config: c, woken: make(chan struct{}, 1)}
+	q := &Queue{Service: s, key: pops.Key{Topic: topic, Name: name}, config: c, woken: make(chan struct{}, 1)}
 	q.read, q.seal = queueTopics(q.key), sealOf(q.key)
 	q.order.Store(uint32(c.Order))
 	ctx := context.Background()
-	err := s.turn.Do(ctx, func() error {
-		if err := s.store.Refusal(); err != nil {
+	err := s.Turn.Do(ctx, func() error {
+		if err := s.Store.Refusal(); err != nil {
 			return err
 		}
 		if err := s.Check(topic, name, c); err != nil {
 			return err
 		}
 		if err := s.checkInLog(q.key); err != nil {
-			startsAtEnd := c.FromEnd && s.store.Progress().GroupOffsets(topic, name) == nil
+			startsAtEnd := c.FromEnd && s.Store.Progress().GroupOffsets(topic, name) == nil
 			if !startsAtEnd {
 				return err
 			}
 		}
-		if s.queueOf(q.key) != nil {
+		if s.QueueOf(q.key) != nil {
 			return fmt.Errorf("%w; share that Queue, or close it first", ErrInUse)
 		}
 		if err := s.reserveFolders(q.key, c); err != nil {
@@ -98,7 +101,7 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	if err == nil {
 		return q, nil
 	}
-	if s.queueOf(q.key) == q { // its start has not reached the disk
+	if s.QueueOf(q.key) == q { // its start has not reached the disk
 		_ = q.Close(ctx)
 	}
 	return nil, err
@@ -109,14 +112,17 @@ func (s *Service) Check(topic, name string, c Config) error {
 	if err := s.checkNames(pops.Key{Topic: topic, Name: name}, c); err != nil {
 		return err
 	}
-	return s.checkTakeover(c.Order)
+	if err := pops.CheckTakeover(s.FS); err != nil {
+		return err
+	}
+	return s.checkOrderFile(c.Order)
 }
 
 // remembers reports whether the queue follows the habits of its group.
 func (q *Queue) remembers() bool { return q.config.MaxAttempts == nil }
 
 // Order returns the present order.
-func (q *Queue) Order() Order { return Order(q.order.Load()) }
+func (q *Queue) Order() board.Order { return board.Order(q.order.Load()) }
 
 // MaxAttempts returns the present limit.
 func (q *Queue) MaxAttempts() int {
@@ -128,11 +134,9 @@ func (q *Queue) MaxAttempts() int {
 
 // OpenTopics returns the topics in which a group is open, or has been open a moment ago.
 func (s *Service) OpenTopics(name string) (topics []string) {
-	for _, keys := range []*sync.Map{&s.queues, &s.unentered} {
-		for k := range keys.Range {
-			if k.(pops.Key).Name == name {
-				topics = append(topics, k.(pops.Key).Topic)
-			}
+	for _, k := range append(s.OpenKeys(), s.Tables.UnenteredKeys()...) {
+		if k.Name == name {
+			topics = append(topics, k.Topic)
 		}
 	}
 	return topics
@@ -157,30 +161,32 @@ func RetryTopic(topic, group string) string {
 // checkInLog refuses a group that would skip messages, because jobs are read from the commit log.
 func (s *Service) checkInLog(k pops.Key) error {
 	for _, topic := range queueTopics(k) {
-		if err := s.checkOffsetsInLog(topic, s.store.Progress().GroupOffsets(topic, k.Name)); err != nil {
+		if err := s.CheckOffsetsInLog(topic, s.Store.Progress().GroupOffsets(topic, k.Name)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *Service) checkOffsetsInLog(topic string, from map[int32]int64) error {
+// CheckOffsetsInLog refuses offsets from which only tiered storage has the messages.
+func (s *Service) CheckOffsetsInLog(topic string, from map[int32]int64) error {
 	if err := s.CheckInLog(topic, from); err != nil {
 		return fmt.Errorf("topic %s: %w, which a work queue does not read; read them with a Cursor, or set the group's offset there", topic, err)
 	}
 	return nil
 }
 
-func (s *Service) queueOf(k pops.Key) *Queue {
+// QueueOf returns the open queue of a group, or nil.
+func (s *Service) QueueOf(k pops.Key) *Queue {
 	found, _ := s.queues.Load(k)
 	q, _ := found.(*Queue)
 	return q
 }
 
 func (s *Service) checkNames(k pops.Key, c Config) error {
-	encoder := s.store.Encoder()
+	encoder := s.Store.Encoder()
 	_, from := pops.KeyOf(k.Topic, k.Name)
-	switch err := s.store.Progress().CheckGroup(k.Name); {
+	switch err := s.Store.Progress().CheckGroup(k.Name); {
 	case err != nil:
 		return err
 	case !message.ValidTopic(k.Topic) || !message.ValidTopic(k.Name) || !message.ValidTopic(names.RevivePrefix+c.Cluster):
@@ -211,20 +217,15 @@ func (s *Service) checkNames(k pops.Key, c Config) error {
 // reserveFolders refuses a group whose own topics cannot have folders. A full disk must not keep its workers from making room.
 func (s *Service) reserveFolders(k pops.Key, c Config) error {
 	topics := []string{k.DeadLetters(), names.RevivePrefix + c.Cluster}
-	if s.hasRetryTopic(k) {
+	if s.Tables.HasRetryTopic(k) {
 		topics = append(topics, k.TopicOf(pops.FromRetry))
 	}
 	for _, topic := range topics {
-		if err := s.store.Encoder().ReserveFolder(topic); err != nil && !errors.Is(err, syscall.ENOSPC) {
+		if err := s.Store.Encoder().ReserveFolder(topic); err != nil && !errors.Is(err, syscall.ENOSPC) {
 			return fmt.Errorf("the group needs a topic of its own: %w", err)
 		}
 	}
 	return nil
-}
-
-// hasRetryTopic reports whether the dialect can store a group's retry copies.
-func (s *Service) hasRetryTopic(k pops.Key) bool {
-	return len(k.TopicOf(pops.FromRetry)) <= s.store.Encoder().Dialect.MaxRetryTopicLength
 }
 
 // attachAll gives each open queue its group. The caller holds the turn.
@@ -232,8 +233,8 @@ func (s *Service) attachAll(ctx context.Context) error {
 	if !s.detached {
 		return nil
 	}
-	for _, q := range s.queues.Range {
-		if err := s.attach(ctx, q.(*Queue)); err != nil {
+	for _, q := range s.openQueues() {
+		if err := s.attach(ctx, q); err != nil {
 			return err
 		}
 	}
@@ -261,9 +262,12 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 		if err := s.recall(q, g); err != nil && !q.returned {
 			return err
 		} else if err != nil { // a new leader's other queues must go on
-			s.logger.Error("a work queue does not follow all of its options", "topic", q.key.Topic, "group", q.key.Name, "err", err)
+			s.Logger.Error("a work queue does not follow all of its options", "topic", q.key.Topic, "group", q.key.Name, "err", err)
 		}
-		s.remember(q)
+		saveNow := s.Tables.Remember(q.wish(), q.Order())
+		if saveNow { // jobs must go on without the table, as on a full disk; the ticks try again
+			s.afterwardsLogged(s.Tables.SaveHabits)
+		}
 	}
 	if q.config.FromEnd && q.group.Load() == nil {
 		if err := s.startAtEnd(ctx, q.key); err != nil {
@@ -278,9 +282,9 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	return nil
 }
 
-// current returns the queue's group in the present group table.
-func (q *Queue) current(ctx context.Context) (*group, error) {
-	for s := q.service; ; {
+// Current returns the queue's group in the present group table.
+func (q *Queue) Current(ctx context.Context) (*Group, error) {
+	for s := q.Service; ; {
 		if err := ctx.Err(); err != nil {
 			q.wake() // this receiver may have taken the signal
 			return nil, err
@@ -292,7 +296,7 @@ func (q *Queue) current(ctx context.Context) (*group, error) {
 			s.restoreNewLoss(ctx)
 			return g, q.applyResets(ctx)
 		}
-		err := s.turn.Do(ctx, func() error { return s.attach(ctx, q) })
+		err := s.Turn.Do(ctx, func() error { return s.attach(ctx, q) })
 		if errors.Is(err, errNotLeading) {
 			err = s.AwaitLead(ctx)
 		}
@@ -304,12 +308,12 @@ func (q *Queue) current(ctx context.Context) (*group, error) {
 
 // AwaitLead pauses if the store is about to call Lead. Otherwise it returns the store's reason to refuse changes.
 func (s *Service) AwaitLead(ctx context.Context) error {
-	c := s.store.Encoder().NewChange()
+	c := s.Store.Encoder().NewChange()
 	defer c.Release()
 	c.Whole, c.Promise = true, change.Awaited
-	err := s.store.Refusal()
+	err := s.Store.Refusal()
 	if err == nil {
-		err = s.store.Apply(ctx, c)
+		err = s.Store.Apply(ctx, c)
 	}
 	if err == nil {
 		time.Sleep(time.Millisecond)
@@ -318,7 +322,7 @@ func (s *Service) AwaitLead(ctx context.Context) error {
 }
 
 // Close records the open jobs and the offsets. A second call does nothing.
-func (q *Queue) Close(ctx context.Context) error { return q.service.CloseQueues(ctx, q) }
+func (q *Queue) Close(ctx context.Context) error { return q.Service.CloseQueues(ctx, q) }
 
 // CloseQueues closes several queues, which share their waits for the disk. It outlasts ctx; see package grace.
 func (s *Service) CloseQueues(ctx context.Context, queues ...*Queue) error {
@@ -329,7 +333,8 @@ func (s *Service) CloseQueues(ctx context.Context, queues ...*Queue) error {
 	done := make(chan struct{})
 	go func() { // it may hang in a system call, and must free the queues' names even if the caller has given up
 		defer close(done)
-		err = s.detachAll(context.WithoutCancel(ctx), queues)
+		lasting := context.WithoutCancel(ctx)
+		err = s.Turn.Do(lasting, func() error { return s.detachAll(lasting, queues) })
 	}()
 	if !grace.Wait(ctx, done, s.Advancing) {
 		return fmt.Errorf("the progress of a work queue is not saved yet: the store has made no progress for %v; check its disk: %w", grace.Period, ctx.Err())
@@ -337,13 +342,9 @@ func (s *Service) CloseQueues(ctx context.Context, queues ...*Queue) error {
 	return err
 }
 
-// detachAll records all that some closed queues know, and makes their offsets durable.
+// detachAll records all that some closed queues know, and makes their offsets durable. The caller holds the turn.
 func (s *Service) detachAll(ctx context.Context, queues []*Queue) error {
-	return s.turn.Do(ctx, func() error { return s.detachInTurn(ctx, queues) })
-}
-
-func (s *Service) detachInTurn(ctx context.Context, queues []*Queue) error {
-	var closed []*group
+	var closed []*Group
 	var errs []error
 	for _, q := range queues {
 		g := q.group.Load()
@@ -357,7 +358,7 @@ func (s *Service) detachInTurn(ctx context.Context, queues []*Queue) error {
 		return nil
 	}
 	errs = append(errs, s.saveOrders(closed))
-	s.secureOffsets(ctx, closed)
+	s.offsets.secure(ctx, closed)
 	s.dropSpent(closed)
 	return errors.Join(errs...)
 }
@@ -378,7 +379,7 @@ func (s *Service) TrackReset(topic, name string, id int32, offset int64) {
 		return
 	}
 	k, from := pops.KeyOf(topic, name)
-	if q := s.queueOf(k); q != nil && id >= 0 {
+	if q := s.QueueOf(k); q != nil && id >= 0 {
 		q.trackReset(pops.QueueKey{From: from, ID: id}, offset)
 	}
 }
@@ -395,11 +396,60 @@ func (q *Queue) applyResets(ctx context.Context) error {
 	if !q.hasResets.Load() {
 		return nil
 	}
-	return q.service.turn.Do(ctx, func() error {
+	return q.Service.Turn.Do(ctx, func() error {
 		g := q.group.Load()
 		if q.open.Err() != nil || g.term.Err() != nil {
 			return nil
 		}
-		return g.exclusively(ctx, func() error { return g.followResets(ctx) })
+		return g.Exclusively(ctx, func() error { return g.followResets(ctx) })
 	})
 }
+
+// Config holds the rules of an open group.
+type Config struct {
+	// MaxAttempts returns the present limit of a broker's consumers. The group is locked meanwhile. If it is nil, the group
+	// remembers Attempts and Order, and their zero values keep what it has; see package listing.
+	MaxAttempts func() int
+	Attempts    int
+	// ByPriority refuses a group that has an order.
+	ByPriority bool
+	// FromEnd starts a new group at the end of the topic.
+	FromEnd bool
+	Order   board.Order
+	// Cluster and Broker go into check points. Default: the names in the store.
+	Cluster, Broker string
+	// LongNames accepts a group whose retry topic would be too long for the dialect. Its jobs come again in place.
+	LongNames bool
+}
+
+// recall gives a queue the habits that it has asked for, or else those of its group. With an error, it has chosen the stricter
+// ones that it knows. The caller holds the turn.
+func (s *Service) recall(q *Queue, g *Group) error {
+	order, orderErr := s.Tables.ChooseOrder(q.wish(), q.Order(), func() bool {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return len(g.SelectJobs((*board.Job).IsBehindKey)) > 0
+	})
+	q.order.Store(uint32(order))
+	attempts, attemptsErr := s.Tables.ChooseAttempts(q.wish())
+	q.attempts.Store(int64(attempts))
+	if orderErr == nil && order != q.config.Order { // Open has checked the order that was asked for
+		orderErr = s.checkOrderFile(order)
+	}
+	return cmp.Or(orderErr, attemptsErr)
+}
+
+func (q *Queue) wish() listing.Wish {
+	return listing.Wish{Key: q.key, Order: q.config.Order, Attempts: q.config.Attempts, ByPriority: q.config.ByPriority}
+}
+
+// openQueues returns the open queues, in no order.
+func (s *Service) openQueues() (all []*Queue) {
+	for _, q := range s.queues.Range {
+		all = append(all, q.(*Queue))
+	}
+	return all
+}
+
+// ErrDeleted ends the consumers of a deleted group.
+var ErrDeleted = fmt.Errorf("the consumer group was deleted: %w", mappedfile.ErrClosed)

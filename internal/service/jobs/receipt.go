@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -37,38 +38,9 @@ func (d *Delivery) PhysicalOffset() int64 { return d.unit.PhysicalOffset }
 // Size returns the bytes of that record.
 func (d *Delivery) Size() int32 { return d.unit.Size }
 
-// position is the place of a message in a group's queues.
-type position struct {
-	pops.QueueKey
-	offset int64
-}
-
-// rememberPlace lets the receipts of a job find it after it has left its present record.
-func (g *group) rememberPlace(j *job) {
-	if !leased.has(j.state) || j.issued < 0 {
-		return
-	}
-	if g.parked == nil {
-		g.parked, g.former = map[position]*job{}, map[*job][]position{}
-	}
-	at := position{j.gq.QueueKey, j.offset}
-	g.parked[at], g.former[j] = j, append(g.former[j], at)
-}
-
-// forgetPlaces undoes rememberPlace.
-func (g *group) forgetPlaces(j *job) {
-	for _, at := range g.former[j] {
-		delete(g.parked, at)
-	}
-	delete(g.former, j)
-	if len(g.former) == 0 {
-		g.parked, g.former = nil, nil
-	}
-}
-
 // Find returns the lease that a receipt stands for.
 func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
-	g, err := q.current(ctx)
+	g, err := q.Current(ctx)
 	if err != nil {
 		return Lease{}, err
 	}
@@ -77,33 +49,33 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 	written := g.written
 	g.mu.Unlock()
 	if errors.Is(err, ErrSettled) { // the broker answers that as a success
-		err = cmp.Or(g.store.AwaitSync(ctx, written), err)
+		err = cmp.Or(g.Store.AwaitSync(ctx, written), err)
 	}
 	return l, err
 }
 
 // leaseOf is Find without a wait. The caller holds mu.
-func (g *group) leaseOf(q *Queue, r Receipt) (Lease, error) {
-	at := position{pops.QueueKey{From: pops.From(r.Source), ID: r.QueueID}, r.Offset}
-	gq, j := g.byKey[at.QueueKey], g.parked[at]
-	if gq != nil && gq.jobs[r.Offset] != nil {
-		j = gq.jobs[r.Offset]
+func (g *Group) leaseOf(q *Queue, r Receipt) (Lease, error) {
+	at := board.Position{QueueKey: pops.QueueKey{From: pops.From(r.Source), ID: r.QueueID}, Offset: r.Offset}
+	gq, j := g.ByKey[at.QueueKey], g.Parked[at]
+	if gq != nil && gq.Jobs[r.Offset] != nil {
+		j = gq.Jobs[r.Offset]
 	}
-	if j != nil && leased.has(j.state) && g.answersTo(j, r.Time) {
-		return Lease{q, g, j, r.Offset, j.lease, r.QueueID}, nil
+	if j != nil && board.Leased.Has(j.State) && g.answersTo(j, r.Time) {
+		return Lease{q, g, j, r.Offset, j.Lease, r.QueueID}, nil
 	}
-	first, end := g.store.Reader().QueueBounds(g.TopicOf(at.From), r.QueueID)
+	first, end := g.Store.Reader().QueueBounds(g.TopicOf(at.From), r.QueueID)
 	if gq == nil || r.Offset < first || r.Offset >= end {
 		return Lease{}, g.expired(r.QueueID, r.Offset, ErrNoMessage)
 	}
-	wasHandedOut := r.Offset < gq.next || gq.done[r.Offset]
-	if j == nil && wasHandedOut && g.store.Now()-r.Time < r.Invisible {
+	wasHandedOut := r.Offset < gq.Next || gq.Done[r.Offset]
+	if j == nil && wasHandedOut && g.Store.Now()-r.Time < r.Invisible {
 		return Lease{}, g.expired(r.QueueID, r.Offset, ErrSettled)
 	}
 	return Lease{}, g.expired(r.QueueID, r.Offset, errors.New("its invisible time is over, or a newer receipt has replaced it"))
 }
 
-func (g *group) expired(queueID int32, offset int64, why error) error {
+func (g *Group) expired(queueID int32, offset int64, why error) error {
 	return fmt.Errorf("topic %s, group %s, queue %d, offset %d: %w: %w", g.Topic, g.Name, queueID, offset, ErrExpired, why)
 }
 
@@ -112,12 +84,12 @@ func (g *group) expired(queueID int32, offset int64, why error) error {
 const maxDrift = 500
 
 // answersTo reports whether a receipt of some time is the job's present one.
-func (g *group) answersTo(j *job, time int64) bool {
-	if j.issued != 0 {
-		return time == j.issued
+func (g *Group) answersTo(j *board.Job, time int64) bool {
+	if j.Issued != 0 {
+		return time == j.Issued
 	}
-	if !j.hasPoint() || time >= j.since || time < j.since-maxDrift {
-		return time == j.since
+	if !j.HasPoint() || time >= j.Since || time < j.Since-maxDrift {
+		return time == j.Since
 	}
 	var read Stored // after a cut of the log, an old receipt names a newer message
 	return g.readJob(j, &read) == nil && read.StoreTimestamp <= time
@@ -126,21 +98,21 @@ func (g *group) answersTo(j *job, time int64) bool {
 // Change makes the job come again d from now, unless it is settled with the new receipt. It ends the lease and the renewal.
 // As in RocketMQ, an ordered job keeps the time of its receipt, so its old receipt stays valid.
 func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err error) {
-	err = l.settle(ctx, func(g *group, j *job) error {
-		now, e := g.store.Now(), g.newEdit()
-		r = Receipt{int8(j.gq.From), g.order.IsByQueue(), j.gq.ID, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
-		if g.staysInPlace(j) {
-			r.Time, r.Invisible = j.since, now+millis(d)-j.since
+	err = l.settle(ctx, func(g *Group, j *board.Job) error {
+		now, e := g.Store.Now(), g.NewEdit()
+		r = Receipt{int8(j.Queue.From), g.Order.IsByQueue(), j.Queue.ID, j.Offset, max(now, j.Issued+1, j.Since+1), millis(d)}
+		if g.StaysInPlace(j) {
+			r.Time, r.Invisible = j.Since, now+millis(d)-j.Since
 		}
 		e.issued = r.Time
-		a := attemptRecord{tries: j.tries, deadline: now + millis(d)}
-		if j.isRenewed() { // such a worker has no other reason
-			a.waits = forRetry
+		a := board.AttemptRecord{Tries: j.Tries, Deadline: now + millis(d)}
+		if j.IsRenewed() { // such a worker has no other reason
+			a.Waits = board.ForRetry
 		}
-		e.record(j, a)
-		e.then(func() { j.endReceipt(r.Time) })
-		e.then(l.queue.wake)
-		return e.commit(ctx)
+		e.Record(j, a)
+		e.Then(func() { j.EndReceipt(r.Time) })
+		e.Then(l.queue.wake)
+		return e.Commit(ctx)
 	})
 	return r, err
 }
@@ -151,8 +123,8 @@ func (l Lease) Undo() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.admit(g.term, 0, l) == nil { // else it is settled, or comes again at its time
-		j.tries--
-		j.taker = nil // no handler has begun
+		j.Tries--
+		j.Taker = nil // no handler has begun
 		g.handBack(j)
 	}
 }

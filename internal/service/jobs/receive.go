@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -48,7 +49,7 @@ type Request struct {
 	Picky bool
 }
 
-func (r *Request) reads(gq *groupQueue) bool {
+func (r *Request) reads(gq *board.Queue) bool {
 	if gq.From != pops.FromTopic || r.EndQueue == 0 {
 		return true
 	}
@@ -76,13 +77,13 @@ const (
 // Receive waits for at least one job. The result uses the memory of room, which may be nil.
 func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]Delivery, error) {
 	for foundNothing := false; ; {
-		g, err := q.current(ctx)
+		g, err := q.Current(ctx)
 		if err != nil {
 			return nil, err
 		}
 		thorough := foundNothing || g.wantsAllPuts(req)
 		if thorough {
-			_ = g.store.WaitTopics(ctx, q.read) // what is in the queues stays readable
+			_ = g.Store.WaitTopics(ctx, q.read) // what is in the queues stays readable
 		}
 		changed := g.Throttle.Changed()
 		if req.Admit != nil {
@@ -97,10 +98,10 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 				q.wake()
 				return nil, err
 			}
-			q.holdBack(ctx, g, delay, changed)
+			q.sleep(ctx, g, nil, changed, time.After(delay))
 			continue
 		}
-		r, woken := round{group: g, Request: *req, got: room[:0], thorough: thorough}, q.alarm(req)
+		r, woken := round{Group: g, Request: *req, got: room[:0], thorough: thorough}, q.alarm(req)
 		r.Max = granted
 		g.lockSoon()
 		if !g.recentlyActive.Load() { // it may have had no tick for long
@@ -130,7 +131,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		switch {
 		case r.again:
 		case !req.NoWait:
-			q.sleep(ctx, g, woken, changed)
+			q.sleep(ctx, g, woken, changed, nil)
 		case r.fenced && req.Thorough:
 			time.Sleep(time.Millisecond)
 		case !thorough:
@@ -143,14 +144,14 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 
 // WaitWritten waits until the group's queues have each put that has returned, also one in the write buffer.
 func (q *Queue) WaitWritten(ctx context.Context) error {
-	store := q.service.store
+	store := q.Service.Store
 	_, end := store.Reader().Bounds()
 	return cmp.Or(store.Reader().Unstage(end), store.WaitTopics(ctx, q.read))
 }
 
 // wantsAllPuts reports whether a request should see each put that has returned, and not only those in the group's news. That
 // fills its answer, but costs a look at each queue.
-func (g *group) wantsAllPuts(req *Request) bool {
+func (g *Group) wantsAllPuts(req *Request) bool {
 	if req.Priority.Factor > 0 || req.Thorough {
 		return true
 	}
@@ -160,16 +161,16 @@ func (g *group) wantsAllPuts(req *Request) bool {
 
 // round is one search for jobs.
 type round struct {
-	*group
+	*Group
 	Request
 	now             int64
 	got             []Delivery
-	counted         []*job // their attempts must be stored first
-	taker           *taker // of its jobs, or nil
+	counted         []*board.Job // their attempts must be stored first
+	taker           *board.Taker // of its jobs, or nil
 	run             run
 	thorough        bool // it does not rely on the news
 	stays           bool // the next round must begin with the present queue
-	yields, yielded bool // see turns.go
+	yields, yielded bool // see collectInTurns
 	fenced          bool // it has stopped at the fence
 	bytes, skips    int
 	again           bool  // the next round may find something without a wait
@@ -193,13 +194,13 @@ func (r *round) search(ctx context.Context, q *Queue) error {
 		r.damage = nil
 		return err
 	}
-	r.now = r.store.Now()
-	if r.firstDue(r.now) != nil {
+	r.now = r.Store.Now()
+	if r.FirstDue(r.now) != nil {
 		r.again = true
 		_ = r.expire(ctx, r.now) // after a failure the jobs come again in place
 		return nil
 	}
-	if r.AttemptID != "" && r.order == InRuns {
+	if r.AttemptID != "" && r.Order == board.InRuns {
 		r.repeat()
 		if len(r.got) > 0 {
 			return nil
@@ -209,13 +210,13 @@ func (r *round) search(ctx context.Context, q *Queue) error {
 	if r.thorough {
 		r.findUnread()
 	}
-	if linedUp := r.order == Unordered || r.lineUp(ctx); linedUp {
+	if linedUp := r.Order == board.Unordered || r.lineUp(ctx); linedUp {
 		r.collectInTurns()
 	}
 	if len(r.got) > 0 {
 		r.lot = nextLot(r.lot)
 		r.unacked = r.commitEarlierAcks(ctx)
-		if r.order != Unordered { // any edit may have ended an earlier job
+		if r.Order != board.Unordered { // any edit may have ended an earlier job
 			r.follows = r.written
 		}
 		if r.unacked == nil { // else the jobs go back, and use no attempt
@@ -243,10 +244,10 @@ func (r *round) awaitSync(ctx context.Context) error {
 // awaitRecords waits until the log is durable up to a physical offset, unless writing has failed. It reports either failure.
 func (r *round) awaitRecords(ctx context.Context, end int64, err error) error {
 	if err == nil && end > 0 {
-		err = r.store.AwaitSync(ctx, end)
+		err = r.Store.AwaitSync(ctx, end)
 	}
 	if err != nil && ctx.Err() == nil {
-		r.complain(err)
+		r.Complain(err)
 	}
 	return err
 }
@@ -279,12 +280,12 @@ func (r *round) full() bool {
 }
 
 // handOut starts the next attempt of a job, or makes an exhausted job due.
-func (r *round) handOut(j *job, d *Delivery, count bool) {
-	alone := j.comesAlone()
-	r.tookReturned = r.tookReturned || j.isReturned()
-	j.since = r.timeOfAttempt(j)
-	j.issued, j.taker = j.since, nil
-	if r.needsDeadLetter(j) {
+func (r *round) handOut(j *board.Job, d *Delivery, count bool) {
+	alone := j.ComesAlone()
+	r.tookReturned = r.tookReturned || j.IsReturned()
+	j.Since = r.timeOfAttempt(j)
+	j.Issued, j.Taker = j.Since, nil
+	if r.NeedsDeadLetter(j) {
 		r.endSoon(j)
 		return
 	}
@@ -294,32 +295,32 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 	if alone {
 		r.Max = 1 // if it kills the process again, no other job of this call gets the blame
 	}
-	r.start(j, r.now+millis(r.Invisible))
+	r.Start(j, r.now+millis(r.Invisible))
 	r.extendRun(j)
 	r.deliver(j, d)
 }
 
-func (r *round) deliver(j *job, d *Delivery) {
-	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.gq.ID}
-	d.source, d.since, d.deadline = j.gq.From, j.since, j.deadline
-	d.unit.PhysicalOffset, d.unit.Size = j.physical, j.size
-	d.lastError = cmp.Or(r.lastErrors[j], d.lastError)
-	j.taker = r.takerOfJobs()
+func (r *round) deliver(j *board.Job, d *Delivery) {
+	d.Attempt, d.Lease = j.Attempt(), Lease{r.queue, r.Group, j, j.Offset, j.Lease, j.Queue.ID}
+	d.source, d.since, d.deadline = j.Queue.From, j.Since, j.Deadline
+	d.unit.PhysicalOffset, d.unit.Size = j.Physical, j.Size
+	d.LastError = cmp.Or(r.LastErrors[j], d.LastError)
+	j.Taker = r.takerOfJobs()
 	if r.Holder != nil {
-		r.keepRenewed(j)
+		r.KeepRenewed(j)
 	}
 	r.got = r.got[:len(r.got)+1]
-	r.bytes += int(j.size)
+	r.bytes += int(j.Size)
 }
 
 // takerOfJobs returns the taker of the round's jobs, or nil.
-func (r *round) takerOfJobs() *taker {
+func (r *round) takerOfJobs() *board.Taker {
 	isRemote := r.Holder != nil || r.AttemptID != ""
 	switch {
 	case r.Handler != nil:
-		return (*taker)(r.Handler)
+		return (*board.Taker)(r.Handler)
 	case isRemote && r.taker == nil:
-		r.taker = &taker{attemptID: r.AttemptID, holder: r.Holder, invisible: millis(r.Invisible)}
+		r.taker = &board.Taker{AttemptID: r.AttemptID, Holder: r.Holder, Invisible: millis(r.Invisible)}
 	}
 	return r.taker
 }
@@ -327,20 +328,20 @@ func (r *round) takerOfJobs() *taker {
 // announce stores what lets the next process count the attempts of the round's jobs. A failure only loses that count, so the
 // jobs are handed out anyway, even on a full disk.
 func (r *round) announce(ctx context.Context) {
-	g := r.group
+	g := r.Group
 	var limits []pops.Mark
 	for i := range r.got {
-		if gq := r.got[i].job.gq; gq.next > gq.limit || g.announcedAt < 0 {
-			gq.limit = gq.next + window
-			g.announcedAt = g.store.Reader().Dispatched()
-			limits = append(limits, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: gq.limit})
+		if gq := r.got[i].job.Queue; gq.Next > gq.Limit || g.announcedAt < 0 {
+			gq.Limit = gq.Next + window
+			g.announcedAt = g.Store.Reader().Dispatched()
+			limits = append(limits, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: gq.Limit})
 		}
 	}
 	if len(limits)+len(r.counted) == 0 {
 		return
 	}
-	e := g.newEdit()
-	e.marks = limits
+	e := g.NewEdit()
+	e.Marks = limits
 	if len(limits) > 0 {
 		g.pauses++ // other receivers rely on the limits
 		defer g.resume()
@@ -348,11 +349,46 @@ func (r *round) announce(ctx context.Context) {
 	for _, j := range r.counted {
 		e.countAttempt(j)
 	}
-	if err := e.commit(ctx); err != nil && cmp.Or(ctx.Err(), g.term.Err()) == nil {
-		g.complain(err)
+	if err := e.Commit(ctx); err != nil && cmp.Or(ctx.Err(), g.term.Err()) == nil {
+		g.Complain(err)
 	}
 	r.announced = g.written
 }
 
 // millis rounds up, so that no job comes early.
 func millis(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
+
+// wake lets a receiver look for jobs. The queue may be nil.
+func (q *Queue) wake() {
+	if q != nil {
+		signal(q.woken)
+		q.wokenAll.Ring()
+	}
+}
+
+// alarm returns the channel that wakes a request if its next round finds nothing.
+func (q *Queue) alarm(r *Request) <-chan struct{} {
+	if r.Picky && !r.NoWait {
+		return q.wokenAll.Listen()
+	}
+	return q.woken
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// sleep lets a receiver wait. A group that is paused or over its rate has a delay instead of woken.
+func (q *Queue) sleep(ctx context.Context, g *Group, woken, changed <-chan struct{}, delay <-chan time.Time) {
+	select {
+	case <-delay:
+	case <-woken:
+	case <-changed:
+	case <-ctx.Done():
+	case <-q.open.Done():
+	case <-g.term.Done():
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -12,82 +14,62 @@ import (
 
 // This file is the part of an edit that tells the log about open jobs, by marks or by check points.
 
-// record stores an attempt of a job, or that it waits. The job gets the attempt's values once the edit is stored.
-func (e *edit) record(j *job, a attemptRecord) {
-	if e.g.staysInPlace(j) {
+// Record stores an attempt of a job, or that it waits. The job gets the attempt's values once the edit is stored.
+func (e *Edit) Record(j *board.Job, a board.AttemptRecord) {
+	if e.Group.StaysInPlace(j) {
 		e.recordByMark(j, a)
 	} else {
 		e.recordByPoint(j, a)
 	}
-	e.bytes += len(a.lastError)
+	e.bytes += len(a.LastError)
 }
 
-func (e *edit) recordByMark(j *job, a attemptRecord) {
+func (e *Edit) recordByMark(j *board.Job, a board.AttemptRecord) {
 	e.addAcksOfKey(j)
-	e.marks = j.appendHeld(e.marks, a)
+	e.Marks = j.AppendHeld(e.Marks, a)
 	e.records = true
-	e.claim(j, func() {
-		e.g.setLogged(j, held)
-		e.g.follow(j, a)
+	e.Claim(j, func() {
+		e.Group.SetLogged(j, board.Held)
+		e.Group.Follow(j, a)
 	})
 }
 
-func (e *edit) recordByPoint(j *job, a attemptRecord) {
+func (e *Edit) recordByPoint(j *board.Job, a board.AttemptRecord) {
 	e.addAcksOfKey(j)
 	a = e.dateIfInLine(j, a)
-	points := e.addPoint(j, j.gq, j.offset, a)
+	points := e.addPoint(j, j.Queue, j.Offset, a)
 	e.ackPoints(j)
-	e.claim(j, func() {
-		j.points = points
-		e.g.setLogged(j, pointed)
-		e.g.follow(j, a)
+	e.Claim(j, func() {
+		j.Points = points
+		e.Group.SetLogged(j, board.Pointed)
+		e.Group.Follow(j, a)
 	})
 }
 
 // dateIfInLine gives all jobs of an edit that only wait behind their keys the same times, so that they share check points.
 // Those are due at once, so RocketMQ delivers them without delay.
-func (e *edit) dateIfInLine(j *job, a attemptRecord) attemptRecord {
-	if j.inLine() {
-		e.now = cmp.Or(e.now, e.g.store.Now())
-		j.since, j.deadline, a.deadline = e.now, e.now, e.now
+func (e *Edit) dateIfInLine(j *board.Job, a board.AttemptRecord) board.AttemptRecord {
+	if j.InLine() {
+		e.now = cmp.Or(e.now, e.Group.Store.Now())
+		j.Since, j.Deadline, a.Deadline = e.now, e.now, e.now
 	}
 	return a
 }
 
-// follow makes a job agree with a stored attempt.
-func (g *group) follow(j *job, a attemptRecord) {
-	j.tries = a.tries
-	g.setLastError(j, a.lastError)
-	if j.hasHandler() { // most handlers are done before this
-		g.keepRenewed(j)
-	}
-	switch {
-	case j.state == waiting && !g.needsCopy(j):
-	case !leased.has(j.state):
-		g.schedule(j, due, a.deadline)
-	case a.waits != noWait:
-		g.schedule(j, delayed, a.deadline)
-	case j.state == refused:
-		g.schedule(j, refused, a.deadline)
-	default:
-		g.schedule(j, running, a.deadline)
-	}
-}
-
 // countAttempt stores a job's attempts. After a crash the job returns at once, unless it has a check point.
-func (e *edit) countAttempt(j *job) {
-	if j.hasPoint() {
-		e.record(j, j.until(j.deadline))
+func (e *Edit) countAttempt(j *board.Job) {
+	if j.HasPoint() {
+		e.Record(j, j.Until(j.Deadline))
 		return
 	}
 	e.addAcksOfKey(j)
-	e.marks = j.appendHeld(e.marks, j.until(0))
-	e.claim(j, func() { e.g.setLogged(j, counted) })
+	e.Marks = j.AppendHeld(e.Marks, j.Until(0))
+	e.Claim(j, func() { e.Group.SetLogged(j, board.Counted) })
 }
 
 // addPoint enters a job's record, which lies at a queue offset, into the edit's last check point if it fits there, or else into a
 // new one. It returns the job's new list of points.
-func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) []*pops.Point {
+func (e *Edit) addPoint(j *board.Job, gq *board.Queue, offset int64, a board.AttemptRecord) []*pops.Point {
 	point := e.checkPointOf(j, gq, a)
 	if e.lastPoint > 0 {
 		r := &e.revives[e.lastPoint-1]
@@ -99,11 +81,11 @@ func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) [
 		}
 	}
 	point.StartOffset, point.Offsets = offset, []int64{offset}
-	n := e.g.namesFor(j)
+	n := e.Group.namesFor(j)
 	// Queue 0 is the only revive queue that every broker reads.
-	p := &pops.Point{Pop: point.Pop, Invisible: point.Invisible, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}, Keyed: point.Keyed}
-	e.g.newest.Store(p)
-	gq.maxPop = max(gq.maxPop, p.Time)
+	p := &pops.Point{Pop: point.Pop, Invisible: point.Invisible, Broker: n.Broker, Place: names.Queue{Topic: n.ReviveTopic}, Keyed: point.Keyed}
+	e.Group.newest.Store(p)
+	gq.MaxPop = max(gq.MaxPop, p.Time)
 	e.records = true
 	e.addRevive(p, point)
 	e.lastPoint = len(e.revives)
@@ -114,18 +96,18 @@ func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) [
 
 // checkPointOf returns the check point for an attempt, without offsets. Its time differs from that of the job's earlier check points,
 // or their acknowledgements would end it too.
-func (e *edit) checkPointOf(j *job, gq *groupQueue, a attemptRecord) revive.Record {
+func (e *Edit) checkPointOf(j *board.Job, gq *board.Queue, a board.AttemptRecord) revive.Record {
 	r := revive.Record{
-		Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, Time: max(j.since, gq.minPop, e.issued),
-		CheckPoint: true, Tries: a.tries, Failed: a.waits != noWait, Suspended: a.isPostponed(),
-		Keyed: e.g.hasOwnKey(j), LastError: cmp.Or(a.lastError, e.g.lastErrors[j]),
+		Topic: gq.Topic, Group: e.Group.Name, QueueID: gq.ID, Time: max(j.Since, gq.MinPop, e.issued),
+		CheckPoint: true, Tries: a.Tries, Failed: a.Waits != board.NoWait, Suspended: a.IsPostponed(),
+		Keyed: e.Group.HasOwnKey(j), LastError: cmp.Or(a.LastError, e.Group.LastErrors[j]),
 	}
-	for _, old := range j.points {
+	for _, old := range j.Points {
 		r.Time = max(r.Time, old.Time+1)
 	}
-	r.Invisible = a.deadline - r.Time
-	inReceipt := cmp.Or(e.issued, max(0, j.issued), j.since)
-	if mayHaveReceipt := a.waits == noWait && leased.has(j.state); mayHaveReceipt && inReceipt != r.Time {
+	r.Invisible = a.Deadline - r.Time
+	inReceipt := cmp.Or(e.issued, max(0, j.Issued), j.Since)
+	if mayHaveReceipt := a.Waits == board.NoWait && board.Leased.Has(j.State); mayHaveReceipt && inReceipt != r.Time {
 		r.Since = inReceipt
 	}
 	return r
@@ -139,56 +121,41 @@ func isSameAttempt(a, b *revive.Record) bool {
 	return samePop && sameTimes && sameOutcome && a.Keyed == b.Keyed
 }
 
-func (e *edit) ackPoints(j *job) {
-	for _, p := range j.points {
+func (e *Edit) ackPoints(j *board.Job) {
+	for _, p := range j.Points {
 		if e.lastAck == 0 || e.revives[e.lastAck-1].Point != p {
 			e.addRevive(p, revive.Record{})
 			e.lastAck = len(e.revives)
 		}
 		r := &e.revives[e.lastAck-1]
-		r.Offsets = append(r.Offsets, j.offset)
+		r.Offsets = append(r.Offsets, j.Offset)
 	}
 }
 
-func (e *edit) addRevive(p *pops.Point, r revive.Record) {
+func (e *Edit) addRevive(p *pops.Point, r revive.Record) {
 	r.Pop, r.Invisible, r.Broker = p.Pop, p.Invisible, p.Broker
 	e.revives = append(e.revives, reviveRecord{Point: p, Record: r})
 }
 
 // namesFor returns the names for a new check point.
-func (g *group) namesFor(j *job) pointNames {
+func (g *Group) namesFor(j *board.Job) listing.PointNames {
 	switch {
 	case g.queue != nil:
 		return g.queue.names
-	case j.hasPoint():
-		return pointNames{j.points[0].Place.Topic, j.points[0].Broker}
+	case j.HasPoint():
+		return listing.PointNames{ReviveTopic: j.Points[0].Place.Topic, Broker: j.Points[0].Broker}
 	}
-	return g.chooseNames(Config{})
+	return g.Tables.ChooseNames("", "", g.newest.Load())
 }
-
-// hasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, its check point or
-// a mark with a deadline shows that. Any group counts attempts by marks.
-func (g *group) hasOwnKey(j *job) bool {
-	switch {
-	case g.queue == nil:
-		return j.hasKeyedPoint() || j.hasMark() && j.isRecorded()
-	case g.order == Unordered:
-		return false
-	}
-	isInOwnLine := j.line != nil && g.order.isOwn() // after an opening, a job gets its line only at the first round
-	return isInOwnLine || j.hasKeyedPoint()
-}
-
-func (j *job) hasKeyedPoint() bool { return len(j.points) > 0 && j.points[0].Keyed }
 
 // addTimer adds a revive record. Even one that is due goes through the timer, so that no acknowledgement overtakes its
 // check point.
-func (e *edit) addTimer(r *revive.Record, to names.Queue) error {
-	encoder, pairs := e.g.store.Encoder(), pops.TimerProperties(r, to)
+func (e *Edit) addTimer(r *revive.Record, to names.Queue) error {
+	encoder, pairs := e.Group.Store.Encoder(), pops.TimerProperties(r, to)
 	properties, err := encoder.WithProperties("", pairs[:]...)
 	if err != nil {
 		return err
 	}
-	m := message.Message{Topic: names.TimerTopic, BornTimestamp: e.g.store.Now(), BornHost: encoder.Host, Body: r.AppendTo(nil), Properties: properties}
+	m := message.Message{Topic: names.TimerTopic, BornTimestamp: e.Group.Store.Now(), BornHost: encoder.Host, Body: r.AppendTo(nil), Properties: properties}
 	return e.draft.Add(&m)
 }

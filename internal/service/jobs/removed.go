@@ -3,10 +3,12 @@ package jobs
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -23,7 +25,7 @@ type Removals interface {
 }
 
 // isRemoved reports whether the message of a job is removed.
-func (g *group) isRemoved(j *job) bool { return g.removedIn(j.gq).has(j) }
+func (g *Group) isRemoved(j *board.Job) bool { return g.removedIn(j.Queue).has(j) }
 
 // removedPart describes the removed messages of a queue. A retry copy goes with the group's topic.
 type removedPart struct {
@@ -31,52 +33,29 @@ type removedPart struct {
 	deletedAt int64 // physical offset
 }
 
-func (g *group) removedIn(gq *groupQueue) removedPart {
-	return removedPart{g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID)), g.Removals.DeletedAt(g.Topic)}
+func (g *Group) removedIn(gq *board.Queue) removedPart {
+	return removedPart{g.Removals.Floor(g.Store.Reader().Queue(gq.Topic, gq.ID)), g.Removals.DeletedAt(g.Topic)}
 }
 
-func (r removedPart) has(j *job) bool {
-	deletedWithTopic := j.physical > 0 && j.physical < r.deletedAt
-	return j.offset < r.floor || deletedWithTopic
-}
-
-// DeleteTopic calls remove while the groups of a topic stand still, and then ends their jobs. remove receives the topic and
-// the retry topics that serve only it.
-func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(topics []string) error) error {
-	return s.turn.Do(ctx, func() error {
-		all, err := s.groups(ctx)
-		if err != nil {
-			return err
-		}
-		groups, topics := groupsOf(topic, all), []string{topic}
-		for _, g := range groups {
-			k := g.Key
-			if name := k.TopicOf(pops.FromRetryV2); s.store.Reader().Queue(name, 0) != nil {
-				topics = append(topics, name)
-			}
-			mayHaveRetries := s.store.Reader().Queue(k.TopicOf(pops.FromRetry), 0) != nil || s.hasRetryTopic(k)
-			if mayHaveRetries && !s.sharesRetries(k, all) {
-				topics = append(topics, k.TopicOf(pops.FromRetry))
-			}
-		}
-		return whilePaused(ctx, groups, func() error { return remove(topics) })
-	})
+func (r removedPart) has(j *board.Job) bool {
+	deletedWithTopic := j.Physical > 0 && j.Physical < r.deletedAt
+	return j.Offset < r.floor || deletedWithTopic
 }
 
 // groupsOf returns the groups of a topic, in the order in which batches claim them.
-func groupsOf(topic string, all map[pops.Key]*group) (groups []*group) {
+func groupsOf(topic string, all map[pops.Key]*Group) (groups []*Group) {
 	for k, g := range all {
 		if k.Topic == topic {
 			groups = append(groups, g)
 		}
 	}
-	slices.SortFunc(groups, func(a, b *group) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(groups, func(a, b *Group) int { return strings.Compare(a.Name, b.Name) })
 	return groups
 }
 
 // sharesRetries reports whether another group may use the retry topic of a group.
-func (s *Service) sharesRetries(k pops.Key, all map[pops.Key]*group) bool {
-	retries, progress := k.TopicOf(pops.FromRetry), s.store.Progress()
+func (s *Service) sharesRetries(k pops.Key, all map[pops.Key]*Group) bool {
+	retries, progress := k.TopicOf(pops.FromRetry), s.Store.Progress()
 	for other := range all {
 		if other != k && other.TopicOf(pops.FromRetry) == retries {
 			return true
@@ -86,13 +65,16 @@ func (s *Service) sharesRetries(k pops.Key, all map[pops.Key]*group) bool {
 		slices.ContainsFunc(progress.Groups(retries), func(name string) bool { return name != k.Name })
 }
 
+// SharesRetriesNow is sharesRetries among the groups of the table.
+func (j *Joint) SharesRetriesNow(k pops.Key) bool { return j.sharesRetries(k, j.table.Load().all()) }
+
 // whilePaused has each group exclusively during a call, and starts a group over if the call has deleted its topic.
-func whilePaused(ctx context.Context, groups []*group, remove func() error) error {
+func whilePaused(ctx context.Context, groups []*Group, remove func() error) error {
 	if len(groups) == 0 {
 		return remove()
 	}
 	g := groups[0]
-	return g.exclusively(ctx, func() error {
+	return g.Exclusively(ctx, func() error {
 		before := g.Removals.DeletedAt(g.Topic)
 		g.mu.Unlock()
 		err := whilePaused(ctx, groups[1:], remove)
@@ -105,14 +87,14 @@ func whilePaused(ctx context.Context, groups []*group, remove func() error) erro
 }
 
 // startOver forgets all that the group knew of its deleted topic.
-func (g *group) startOver() {
-	for _, j := range g.selectJobs(func(*job) bool { return true }) {
+func (g *Group) startOver() {
+	for _, j := range g.AllJobs() {
 		g.abandon(j)
 	}
-	for _, gq := range g.groupQueues {
+	for _, gq := range g.Queues {
 		gq.Resets = gq.OfLetters()
 		g.seek(gq, g.storedOffset(gq))
-		gq.clearDone()
+		gq.ClearDone()
 	}
 	g.unclean, g.announcedAt, g.outdated = false, -1, true
 	if g.queue != nil {
@@ -122,37 +104,76 @@ func (g *group) startOver() {
 
 // abandon ends a job without a message. It must not hide a later message at its offset, but its check points still need their
 // acknowledgement.
-func (g *group) abandon(j *job) {
-	j.condition = missing
+func (g *Group) abandon(j *board.Job) {
+	j.Condition = board.Missing
 	if g.isRemoved(j) {
-		j.condition = removed
+		j.Condition = board.Removed
 	}
-	g.discard(j)
-	g.forgetJob(j)
+	g.Discard(j)
 }
 
 // isDeleted reports whether a queue has had no message since its topic was deleted.
-func (g *group) isDeleted(gq *groupQueue) bool {
-	q := g.store.Reader().Queue(gq.topic, gq.ID)
+func (g *Group) isDeleted(gq *board.Queue) bool {
+	q := g.Store.Reader().Queue(gq.Topic, gq.ID)
 	return q != nil && g.Removals.IsDeleted(q)
 }
 
 // dropTrimmed ends the jobs below the floors that have risen. Their receipts expire, and their keys go on.
 // It looks at the changed queues, so the caller has read the news.
-func (g *group) dropTrimmed() {
-	for _, gq := range g.changedQueues {
-		floor := g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID))
-		if floor <= gq.trimmed {
+func (g *Group) dropTrimmed() {
+	for _, gq := range g.ChangedQueues {
+		floor := g.Removals.Floor(g.Store.Reader().Queue(gq.Topic, gq.ID))
+		if floor <= gq.Trimmed {
 			continue
 		}
-		gq.trimmed = floor
-		for at, j := range gq.jobs {
-			if at < floor && j.claimed {
-				gq.trimmed = 0 // look again; the end of the edit touches the queue
+		gq.Trimmed = floor
+		for at, j := range gq.Jobs {
+			if at < floor && j.Claimed {
+				gq.Trimmed = 0 // look again; the end of the edit touches the queue
 			} else if at < floor {
 				g.abandon(j)
 			}
 		}
-		g.alert(gq)
+		g.Alert(gq)
 	}
+}
+
+// openJobs yields the jobs of a queue that still have their messages, in no order. The caller holds mu.
+func (g *Group) openJobs(gq *board.Queue) iter.Seq[*board.Job] {
+	return func(yield func(*board.Job) bool) {
+		if len(gq.Jobs) == 0 {
+			return
+		}
+		logStart, _ := g.Store.Reader().Bounds()
+		removed := g.removedIn(gq)
+		for _, j := range gq.Jobs {
+			isGone := j.Physical < logStart || removed.has(j) || g.isPassed(j)
+			if !isGone && !yield(j) {
+				return
+			}
+		}
+	}
+}
+
+// DeleteTopic calls remove while the groups of a topic stand still, and then ends their jobs. remove receives the topic and
+// the retry topics that serve only it.
+func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(topics []string) error) error {
+	return s.Turn.Do(ctx, func() error {
+		all, err := s.groups(ctx)
+		if err != nil {
+			return err
+		}
+		groups, topics := groupsOf(topic, all), []string{topic}
+		for _, g := range groups {
+			k := g.Key
+			if name := k.TopicOf(pops.FromRetryV2); s.Store.Reader().Queue(name, 0) != nil {
+				topics = append(topics, name)
+			}
+			mayHaveRetries := s.Store.Reader().Queue(k.TopicOf(pops.FromRetry), 0) != nil || s.Tables.HasRetryTopic(k)
+			if mayHaveRetries && !s.sharesRetries(k, all) {
+				topics = append(topics, k.TopicOf(pops.FromRetry))
+			}
+		}
+		return whilePaused(ctx, groups, func() error { return remove(topics) })
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -30,7 +31,7 @@ type unreadCopies struct {
 }
 
 // groupsForRetention is groups for retention. It also returns the messages to which groups have yet to go back.
-func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*group, []pops.Range, error) {
+func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*Group, []pops.Range, error) {
 	t := s.table.Load()
 	if t != nil && !s.awaitsRemedy() {
 		return t.all(), nil, nil
@@ -43,7 +44,7 @@ func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*group, 
 	var risked []pops.Range
 	for _, k := range keys {
 		if !found.group(k).forgotten() {
-			risked = append(risked, s.source().rangesOf(k)...)
+			risked = append(risked, s.Source().rangesOf(k)...)
 		}
 	}
 	if t != nil {
@@ -57,24 +58,24 @@ func (s *Service) pendingJobs(ctx context.Context) (all, fixed pending, _ error)
 	groups, risked, err := s.groupsForRetention(ctx)
 	all, fixed = pendingOf(groups)
 	for _, r := range risked {
-		c := unreadCopies{queue: s.store.Reader().Queue(r.Topic, r.ID), from: r.From, to: r.To}
+		c := unreadCopies{queue: s.Store.Reader().Queue(r.Topic, r.ID), from: r.From, to: r.To}
 		all.retries, fixed.retries = append(all.retries, c), append(fixed.retries, c)
 	}
 	return all, fixed, err
 }
 
 // pendingOf returns all pending messages of some groups, and those of them that retention cannot move.
-func pendingOf(groups map[pops.Key]*group) (all, fixed pending) {
+func pendingOf(groups map[pops.Key]*Group) (all, fixed pending) {
 	for _, g := range groups {
-		now := g.store.Now()
+		now := g.Store.Now()
 		g.mu.Lock()
-		g.complain(g.joinAllLines())
-		for _, gq := range g.groupQueues {
-			for _, j := range gq.jobs {
+		g.Complain(g.joinAllLines())
+		for _, gq := range g.Queues {
+			for _, j := range gq.Jobs {
 				if g.isRemoved(j) {
 					continue
 				}
-				u := consumequeue.Unit{PhysicalOffset: j.physical, Size: j.size}
+				u := consumequeue.Unit{PhysicalOffset: j.Physical, Size: j.Size}
 				all.jobs = append(all.jobs, u)
 				if !g.canMove(j, now) {
 					fixed.jobs = append(fixed.jobs, u)
@@ -94,17 +95,17 @@ func pendingOf(groups map[pops.Key]*group) (all, fixed pending) {
 }
 
 // keepsUnread reports whether retention keeps messages of the queue that are not jobs.
-func (g *group) keepsUnread(gq *groupQueue) bool {
+func (g *Group) keepsUnread(gq *board.Queue) bool {
 	if gq.From == pops.FromTopic {
-		return gq.next < gq.pendingBefore || g.isHeldUp(gq)
+		return gq.Next < gq.PendingBefore || g.isHeldUp(gq)
 	}
-	return gq.IsRead() || gq.apart
+	return gq.IsRead() || gq.Apart
 }
 
-func (g *group) unreadCopies(gq *groupQueue) unreadCopies {
-	c := unreadCopies{g.store.Reader().Queue(gq.topic, gq.ID), gq.next, math.MaxInt64, maps.Clone(gq.done)}
+func (g *Group) unreadCopies(gq *board.Queue) unreadCopies {
+	c := unreadCopies{g.Store.Reader().Queue(gq.Topic, gq.ID), gq.Next, math.MaxInt64, maps.Clone(gq.Done)}
 	if gq.From == pops.FromTopic && !g.isHeldUp(gq) {
-		c.to = gq.pendingBefore
+		c.to = gq.PendingBefore
 	}
 	if g.queue == nil {
 		c.from = g.storedOffset(gq)
@@ -113,7 +114,7 @@ func (g *group) unreadCopies(gq *groupQueue) unreadCopies {
 	if g.forgotten() {
 		c.queue = nil
 	}
-	for at := range gq.jobs {
+	for at := range gq.Jobs {
 		c.except[at] = true
 	}
 	return c
@@ -143,7 +144,7 @@ func (p pending) within(from, to int64) (n, bytes int64, err error) {
 	return n, bytes, err
 }
 
-// Pending counts the jobs and the retry copies that wait for a worker, and the dead letters that must stay.
+// Pending counts the jobs and the retry copies that wait for a worker.
 func (s *Service) Pending(d service.Deletion) (service.Pending, error) {
 	if err := pops.CheckTakeover(s.FS); err != nil && d.Urgency != service.Forced { // any message may be a job
 		return nil, err
@@ -152,17 +153,9 @@ func (s *Service) Pending(d service.Deletion) (service.Pending, error) {
 	if d.Dry && d.MayMoveJobs && !s.Hold {
 		jobs = fixed
 	}
-	letters, failure := s.keptLetters(context.Background(), d.Before, d.MaxAge)
-	if d.Urgency != service.Forced {
-		err = cmp.Or(err, failure)
-	}
 	return func(from, to int64, counts *service.Counts) error {
 		n, _, err := jobs.within(from, to)
-		dead, _ := letters.within(from, to)
-		counts.Jobs += n + dead
-		if !s.Hold {
-			counts.MovableJobs += dead
-		}
+		counts.Jobs += n
 		return err
 	}, err
 }
@@ -171,10 +164,7 @@ func (s *Service) Pending(d service.Deletion) (service.Pending, error) {
 func (s *Service) Weigh(before int64) service.Weight {
 	all, _, _ := s.pendingJobs(context.Background()) // Pending reports a failure
 	n, bytes, _ := all.within(0, before)
-	_, maxAge := s.store.KeepsLetters()
-	letters, _ := s.keptLetters(context.Background(), before, maxAge)
-	dead, deadBytes := letters.within(0, before)
-	return service.Weight{Jobs: bytes + n*rollCost, Others: deadBytes + dead*rollCost}
+	return service.Weight{Jobs: bytes + n*RollCost}
 }
 
 // BeginRun keeps the messages before d.Before from becoming jobs. It writes the pending ones again at the end of the log, if retention
@@ -185,27 +175,27 @@ func (s *Service) Weigh(before int64) service.Weight {
 func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func()) {
 	s.fence.Store(d.Before)
 	if !s.Hold {
-		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, d) }))
+		s.Complain(s.Turn.Do(ctx, func() error { return s.roll(ctx, d) }))
 		s.restoreNewLoss(ctx) // the move may have met a damaged copy
 	}
 	s.dropFinished(ctx)
 	return s.unfence
 }
 
-// dropFinished keeps retention from rolling the check points of finished jobs.
+// dropFinished takes the check points of finished jobs out of the timer. Retention would otherwise roll them until their invisible time ends.
 func (s *Service) dropFinished(ctx context.Context) {
 	if t := s.table.Load(); s.Hold || t == nil || t.isEmpty() {
 		return
 	}
 	found, err := s.scan(ctx, false)
 	if err == nil {
-		err = found.dropFinished(ctx)
+		err = found.Store.EndTimers(ctx, found.FinishedTimers())
 	}
-	s.complain(err)
+	s.Complain(err)
 }
 
 // stopsAtFence reports whether a receiver must leave a message alone. If so, unfence will wake it.
-func (s *Service) stopsAtFence(physical int64) bool {
+func (s *shared) stopsAtFence(physical int64) bool {
 	if physical >= s.fence.Load() {
 		return false
 	}
@@ -218,8 +208,8 @@ func (s *Service) unfence() {
 	if !s.fenced.Swap(false) {
 		return
 	}
-	for _, q := range s.queues.Range {
-		q.(*Queue).wake()
+	for _, q := range s.openQueues() {
+		q.wake()
 	}
 }
 
@@ -233,13 +223,13 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 	}
 	groups, risked, err := s.groupsForRetention(ctx)
 	for _, r := range risked {
-		lower(s.store.Reader().Queue(r.Topic, r.ID), r.From)
+		lower(s.Store.Reader().Queue(r.Topic, r.ID), r.From)
 	}
 	for _, g := range groups {
 		g.mu.Lock()
-		for _, gq := range g.groupQueues {
-			for at := range gq.jobs {
-				lower(s.store.Reader().Queue(gq.topic, gq.ID), at)
+		for _, gq := range g.Queues {
+			for at := range gq.Jobs {
+				lower(s.Store.Reader().Queue(gq.Topic, gq.ID), at)
 			}
 			if g.keepsUnread(gq) {
 				c := g.unreadCopies(gq)
@@ -252,23 +242,23 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 }
 
 // IsParking reports whether a queue of a retry topic holds parked jobs, rather than the retries of a pull consumer.
-func (s *Service) IsParking(q *consumequeue.Queue) bool {
+func (s *shared) IsParking(q *consumequeue.Queue) bool {
 	first, end := q.Bounds()
 	if q.ID() != pops.ParkingQueue || first == end {
 		return false
 	}
 	u, _ := q.Get(first) // an empty unit fails the read
-	r, v, err := s.store.Reader().ReadUnit(q, first, &u)
+	r, v, err := s.Store.Reader().ReadUnit(q, first, &u)
 	defer v.Release()
 	return err == nil && pops.IsParked(&r)
 }
 
 // SubscribeAll makes the groups of all open queues known to retention.
 func (s *Service) SubscribeAll(ctx context.Context) error {
-	return s.turn.Do(ctx, func() error {
-		for _, q := range s.queues.Range {
-			q.(*Queue).subscribe()
-			if g := q.(*Queue).group.Load(); g != nil {
+	return s.Turn.Do(ctx, func() error {
+		for _, q := range s.openQueues() {
+			q.subscribe()
+			if g := q.group.Load(); g != nil {
 				g.acceptFirstOffset()
 			}
 		}
@@ -277,26 +267,26 @@ func (s *Service) SubscribeAll(ctx context.Context) error {
 }
 
 // acceptFirstOffset keeps a working group from taking the offset of its subscription for a reset.
-func (g *group) acceptFirstOffset() {
+func (g *Group) acceptFirstOffset() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, gq := range g.groupQueues {
-		if gq.saved < 0 && g.storedOffset(gq) == 0 {
-			gq.saved = 0
+	for _, gq := range g.Queues {
+		if gq.Saved < 0 && g.storedOffset(gq) == 0 {
+			gq.Saved = 0
 		}
 	}
 }
 
 // subscribe only logs a failure: workers must be able to start on a full disk, or before their member leads.
 func (q *Queue) subscribe() {
-	s := q.service
-	if q.config.FromEnd || !s.store.KeepsUnconsumed() {
+	s := q.Service
+	if q.config.FromEnd || !s.Store.KeepsUnconsumed() {
 		return
 	}
 	secure := s.subscribe(q.key)
-	s.turn.afterwards(func() error {
+	s.Turn.afterwards(func() error {
 		if err := secure(); err != nil {
-			s.logger.Warn("retention may not know the new group before its first job", "topic", q.key.Topic, "group", q.key.Name, "err", err)
+			s.Logger.Warn("retention may not know the new group before its first job", "topic", q.key.Topic, "group", q.key.Name, "err", err)
 		}
 		return nil
 	})
@@ -309,27 +299,44 @@ func Finishes(a Acks, match func(consumer string) bool) bool {
 
 // PublishOffsets moves the offsets of the open groups past the jobs that are finished, ahead of the next tick.
 func (s *Service) PublishOffsets(ctx context.Context) {
-	s.complain(s.turn.Do(ctx, func() (err error) {
-		for _, q := range s.queues.Range {
-			if g := q.(*Queue).group.Load(); g != nil {
-				err = cmp.Or(err, g.exclusively(ctx, func() error { return g.publishNow(ctx) }))
+	s.Complain(s.Turn.Do(ctx, func() (err error) {
+		for _, q := range s.openQueues() {
+			if g := q.group.Load(); g != nil {
+				err = cmp.Or(err, g.Exclusively(ctx, func() error {
+					if err := g.followResets(ctx); err != nil {
+						return err
+					}
+					return g.publish(ctx, g.ChangedQueues, false)
+				}))
 			}
 		}
 		return err
 	}))
 }
 
-func (g *group) publishNow(ctx context.Context) error {
-	if err := g.followResets(ctx); err != nil {
-		return err
-	}
-	return g.publish(ctx, g.changedQueues, false)
-}
-
 // OpenKeys returns the groups that have an open work queue.
 func (s *Service) OpenKeys() (keys []pops.Key) {
-	for _, q := range s.queues.Range {
-		keys = append(keys, q.(*Queue).key)
+	for _, q := range s.openQueues() {
+		keys = append(keys, q.key)
 	}
 	return keys
+}
+
+// subscribe makes a group known to a retention that keeps unconsumed messages, also after a kill or a change of leader.
+// The caller holds the turn, and calls secure after it.
+func (s *Service) subscribe(k pops.Key) (secure func() error) {
+	if len(s.Store.Progress().GroupOffsets(k.Topic, k.Name)) == 0 {
+		s.Store.Progress().SetOffset(k.Topic, k.Name, 0, 0)
+	}
+	offsets := s.offsets.of(k)
+	if !s.offsets.isSaveCheap(len(offsets)) {
+		err := s.offsets.log(context.Background(), true, offsets...)
+		if err == nil {
+			return s.Store.SyncLog
+		}
+		if !s.leads() { // a follower's file does not count for the next leader
+			return func() error { return err }
+		}
+	}
+	return func() error { return errors.Join(s.Store.SaveOffsets(), s.Store.ShareOffsets()) } // either copy helps without the other
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 )
@@ -16,7 +17,7 @@ import (
 type scan struct {
 	*Service
 	*pops.State
-	groups map[pops.Key]*group
+	groups map[pops.Key]*Group
 }
 
 // scan reads all groups. With evenStalled it also works while a full disk keeps records out of their queues.
@@ -27,10 +28,10 @@ func (s *Service) scan(ctx context.Context, evenStalled bool) (*scan, error) {
 	}
 	for _, err := range state.Unreadable {
 		if _, known := s.unreadable.LoadOrStore(err.Error(), true); !known {
-			s.logger.Error("a record of work queues is unreadable, so jobs may repeat", "err", err)
+			s.Logger.Error("a record of work queues is unreadable, so jobs may repeat", "err", err)
 		}
 	}
-	c := &scan{s, state, map[pops.Key]*group{}}
+	c := &scan{s, state, map[pops.Key]*Group{}}
 	for _, gq := range slices.SortedFunc(maps.Values(state.Queues), func(a, b *pops.GroupQueue) int {
 		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.ID, b.ID))
 	}) {
@@ -41,16 +42,16 @@ func (s *Service) scan(ctx context.Context, evenStalled bool) (*scan, error) {
 }
 
 func (s *Service) readState(ctx context.Context, evenStalled bool) (*pops.State, error) {
-	src := s.source()
+	src := s.Source()
 	defer src.Release()
-	r, dispatched := pops.NewReader(src), s.store.Reader().Dispatched()
-	if err := s.store.WaitReadable(ctx); err != nil && !evenStalled {
+	r, dispatched := pops.NewReader(src), s.Store.Reader().Dispatched()
+	if err := s.Store.WaitReadable(ctx); err != nil && !evenStalled {
 		return nil, err
 	}
-	if err := s.store.WithTimers(ctx, func(index *timerindex.Index) error { return r.AddTimers(ctx, index) }); err != nil {
+	if err := s.Store.WithTimers(ctx, func(index *timerindex.Index) error { return r.AddTimers(ctx, index) }); err != nil {
 		return nil, err
 	}
-	stalled := s.store.WaitReadable(ctx) // the timer may have delivered records meanwhile
+	stalled := s.Store.WaitReadable(ctx) // the timer may have delivered records meanwhile
 	tolerated := evenStalled && errors.Is(stalled, syscall.ENOSPC)
 	if stalled != nil && !tolerated {
 		return nil, stalled
@@ -59,7 +60,7 @@ func (s *Service) readState(ctx context.Context, evenStalled bool) (*pops.State,
 		return nil, err
 	}
 	if stalled != nil {
-		for record, err := range s.store.Reader().Records(dispatched) {
+		for record, err := range s.Store.Reader().Records(dispatched) {
 			if err != nil {
 				break
 			}
@@ -69,7 +70,7 @@ func (s *Service) readState(ctx context.Context, evenStalled bool) (*pops.State,
 	return r.Finish(s.FS)
 }
 
-func (c *scan) group(k pops.Key) *group {
+func (c *scan) group(k pops.Key) *Group {
 	g := c.groups[k]
 	if g == nil {
 		g = c.newGroup(k)
@@ -80,58 +81,58 @@ func (c *scan) group(k pops.Key) *group {
 }
 
 // adopt takes over one of the group's queues as the log has it, and schedules its jobs.
-func (g *group) adopt(from *pops.GroupQueue) {
-	gq := g.groupQueue(from.QueueKey)
+func (g *Group) adopt(from *pops.GroupQueue) {
+	gq := g.QueueAt(from.QueueKey)
 	gq.Resets = from.Resets
 	g.seek(gq, from.Saved)
-	gq.done, gq.pendingBefore, gq.suspect, gq.rewound = from.Done, from.PendingBefore, max(gq.suspect, from.Limit), from.Rewound
-	gq.cancelled = from.Cancelled
+	gq.Done, gq.PendingBefore, gq.Suspect, gq.Rewound = from.Done, from.PendingBefore, max(gq.Suspect, from.Limit), from.Rewound
+	gq.Cancelled = from.Cancelled
 	if from.LastPop > 0 {
-		gq.minPop, gq.maxPop = from.LastPop+1, from.LastPop
+		gq.MinPop, gq.MaxPop = from.LastPop+1, from.LastPop
 	}
 	for _, at := range slices.Sorted(maps.Keys(from.Jobs)) {
 		g.adoptJob(gq, from.Jobs[at])
 	}
 }
 
-func (g *group) adoptJob(gq *groupQueue, found *pops.Job) {
+func (g *Group) adoptJob(gq *board.Queue, found *pops.Job) {
 	at := found.Offset
-	j := g.add(gq, at)
-	j.physical, j.size, j.since, j.deadline, j.tries = max(0, found.Physical), found.Size, found.Since, found.Deadline, found.Tries
-	j.points = found.Points
-	g.setLogged(j, loggedOf(found))
-	g.setLastError(j, found.LastError)
+	j := g.Add(gq, at)
+	j.Physical, j.Size, j.Since, j.Deadline, j.Tries = max(0, found.Physical), found.Size, found.Since, found.Deadline, found.Tries
+	j.Points = found.Points
+	g.SetLogged(j, loggedOf(found))
+	g.SetLastError(j, found.LastError)
 	if found.AttemptID != "" {
-		j.taker = &taker{attemptID: found.AttemptID}
+		j.Taker = &board.Taker{AttemptID: found.AttemptID}
 	}
 	switch {
 	case found.Physical < 0, found.Removed:
 		g.abandon(j)
 	case !found.Recorded, found.InLine():
-		g.wait(j)
+		g.Wait(j)
 	case found.Failed:
-		g.schedule(j, delayed, j.deadline)
+		g.Schedule(j, board.Delayed, j.Deadline)
 	default:
-		g.schedule(j, running, j.deadline)
+		g.Schedule(j, board.Running, j.Deadline)
 	}
 }
 
-func loggedOf(found *pops.Job) logged {
+func loggedOf(found *pops.Job) board.Logged {
 	switch {
 	case len(found.Points) > 0:
-		return pointed
+		return board.Pointed
 	case !found.Recorded:
-		return counted
+		return board.Counted
 	case found.Adopted:
-		return adopted
+		return board.Adopted
 	}
-	return held
+	return board.Held
 }
 
 // addRetryTopics adds the groups that may have nothing but retry copies.
 func (c *scan) addRetryTopics() {
 	var last pops.Key
-	for _, o := range c.store.Progress().List() {
+	for _, o := range c.Store.Progress().List() {
 		k, _ := pops.KeyOf(o.Topic, o.Group)
 		if k != last && c.hasAnyRetryQueue(k) {
 			c.group(k)
@@ -139,10 +140,4 @@ func (c *scan) addRetryTopics() {
 		}
 		last = k
 	}
-}
-
-// dropFinished takes the finished check points out of the timer, with their acknowledgements. They would otherwise stay in the
-// log until their invisible time ends.
-func (c *scan) dropFinished(ctx context.Context) error {
-	return c.store.EndTimers(ctx, c.FinishedTimers())
 }

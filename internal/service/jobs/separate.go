@@ -13,9 +13,9 @@ import (
 // the unread retries of the others move there. Until then, retention keeps them.
 
 // hasAnyRetryQueue is hasRetryQueue for all queue ids. It is too slow for a request.
-func (s *Service) hasAnyRetryQueue(k pops.Key) bool {
+func (s *shared) hasAnyRetryQueue(k pops.Key) bool {
 	for _, topic := range queueTopics(k)[1:] {
-		for range s.store.Reader().Queues(topic) {
+		for range s.Store.Reader().Queues(topic) {
 			return true
 		}
 	}
@@ -23,53 +23,53 @@ func (s *Service) hasAnyRetryQueue(k pops.Key) bool {
 }
 
 // findSeparateRetries marks the queues of a new group that may have such retries.
-func (g *group) findSeparateRetries() {
+func (g *Group) findSeparateRetries() {
 	for _, from := range [...]pops.From{pops.FromRetry, pops.FromRetryV2} {
-		for q := range g.store.Reader().Queues(g.TopicOf(from)) {
+		for q := range g.Store.Reader().Queues(g.TopicOf(from)) {
 			k := pops.QueueKey{From: from, ID: q.ID()}
 			if k.IsRead() {
 				continue
 			}
-			first, end := g.store.Visible(q)
-			at, known := g.store.Progress().Offset(q.Topic(), g.Name, k.ID)
+			first, end := g.Store.Visible(q)
+			at, known := g.Store.Progress().Offset(q.Topic(), g.Name, k.ID)
 			if at = max(at, first); at >= end {
 				continue
 			}
 			if !known { // a kill may have lost the offset, or the queue holds only parked jobs or those of another group
-				known = !g.IsParking(q) && g.readAt(k, at, new(Stored)) == nil
+				known = !g.IsParking(q) && g.ReadAt(k, at, new(Stored)) == nil
 			}
 			if known {
-				g.groupQueue(k).apart, g.unmerged = true, true
+				g.QueueAt(k).Apart, g.unmerged = true, true
 			}
 		}
 	}
 }
 
 // mergeRetries moves those retries. The caller holds the turn.
-func (s *Service) mergeRetries(ctx context.Context, g *group) error {
+func (u *upkeep) mergeRetries(ctx context.Context, g *Group) error {
 	if !g.unmerged {
 		return nil
 	}
 	g.keepActive()
-	if s.surveying.Held() {
+	if u.surveying.Held() {
 		return nil
 	}
-	err := s.jointly(ctx, []pops.Key{g.Key}, reserve.Completing, func(j *joint) error {
-		work, err := j.view.Copied(ctx, g.Key)
+	err := u.Jointly(ctx, []pops.Key{g.Key}, reserve.Completing, func(j *Joint) error {
+		work, err := j.View.Copied(ctx, g.Key)
 		if err != nil {
 			return err
 		}
 		work = slices.DeleteFunc(work, func(w backlog.Work) bool { return w.IsRead() })
-		return j.copyRetries(ctx, g.Key, work)
+		return j.CopyRetries(ctx, g.Key, work)
 	})
 	if err != nil {
 		return err
 	}
-	s.passEnded(ctx, g.Key, pops.FromRetry, pops.FromRetryV2)
+	u.PassEnded(ctx, g.Key, pops.FromRetry, pops.FromRetryV2)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, gq := range g.groupQueues {
-		gq.apart = false
+	for _, gq := range g.Queues {
+		gq.Apart = false
 	}
 	g.unmerged = false
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/service/throttle"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -31,8 +32,6 @@ type Store interface {
 	service.Store
 	// Topics yields the topics that have queues, and whose names begin with a prefix.
 	Topics(prefix string) iter.Seq[string]
-	// QueuesBackward yields the queues of a topic by falling id.
-	QueuesBackward(topic string) iter.Seq[*consumequeue.Queue]
 	// Visible returns the bounds of a queue, which may be nil, without a batch that is only partly dispatched.
 	Visible(q *consumequeue.Queue) (first, end int64)
 	// NextOffset returns the queue offset of the next message.
@@ -83,69 +82,64 @@ type Options struct {
 	Start func(key pops.GroupQueueKey, end int64) (int64, error)
 	// Advancing shows whether the store makes progress.
 	Advancing grace.Progress
-	// Tables is held while the table of topics is edited.
-	Tables sync.Locker
-	// Files holds the tables of topics and groups.
-	Files      TableFiles
-	EditGroups GroupsEditor
+	// Tables are those of topics and groups.
+	Tables *listing.Tables
 }
 
-// Service implements [service.Service].
-type Service struct {
-	service.Passive
+// shared is the part of the service that its groups use too.
+type shared struct {
 	Options
-	store   Store
+	Store   Store
 	batches *batches.Service
-	logger  *slog.Logger
-	open    context.Context // ends when the store closes
-	stop    context.CancelCauseFunc
+	Logger  *slog.Logger
 	nudged  chan struct{} // capacity 1
 
 	fence      atomic.Int64               // physical offset before which no new job is handed out
+	fenced     atomic.Bool                // a receiver has stopped at the fence
 	started    atomic.Int64               // end of the log when the store opened or was restored
 	complained atomic.Int64               // time of the last logged failure, s
-	lister     atomic.Pointer[Lister]     // see ListWith
 	unrestored atomic.Bool                // the last attempt to restore lost jobs has failed
 	lostAt     atomic.Int64               // physical offset after the last pops.MarkLost, until a scan has read it; or 0
-	unreadable sync.Map                   // the errors of damaged records that were logged
-	pulled     sync.Map                   // by group: when a pull consumer has last received a retry
-	marks      atomic.Pointer[readMarks]  // while there is no group table
-	brokered   atomic.Bool                // a broker has decided how many queues the topics have
-	unswept    atomic.Bool                // the offsets in the revive topics may have to move
-	fenced     atomic.Bool                // a receiver has stopped at the fence
 	newest     atomic.Pointer[pops.Point] // the last check point, or nil
 
 	copied    copiedJobs
 	agenda    agenda
 	audiences audiences
-	setup     lazy.Value[setup]
-	orders    lazy.Value[struct{}] // loaded once revive.OrderFile has proved readable
-	entries   lazy.Value[*entries] // used with Tables held
-	unentered sync.Map             // the groups that the tables may lack: pops.Key to a new *bool with Listing.Ordered
-
-	listedGroups lazy.Value[listedGroups]
-	newHabits    newHabits
 
 	// surveying is held to use the fields below.
 	surveying    service.Turn
 	copies       backlog.Copies
 	surveyedFrom int64       // start of the log at the last use
-	staleCopies  atomic.Bool // the next use must read the copies again
+	StaleCopies  atomic.Bool // the next use must read the copies again
 
-	// turn is held for all work that concerns more than one job, and to change the fields below.
-	turn       turn
-	leading    context.Context // nil between two terms
-	table      atomic.Pointer[groupTable]
-	queues     sync.Map // pops.Key to *Queue
-	opened     atomic.Int32
-	moves      int64        // counts the moves of offsets that their file must get
-	savedMoves atomic.Int64 // those that it has
-	byBatch    bool         // the store has so many offsets that a tick moves them in the log, and leaves their file to the store's own saves
-	detached   bool         // an open queue may lack its group
-	outdated   bool         // the table may have closed groups of deleted topics
-	leftover   []string     // deleted topics that Unlist has yet to take from the table
-	cutAt      time.Time    // end of the last truncation
-	vacated    int64        // physical offset before which retention has last moved the jobs
+	// Turn is held for all work that concerns more than one job, and to change the fields below.
+	Turn     turn
+	offsets  offsetFile
+	outdated bool // the table may have closed groups of deleted topics
+}
+
+// Service implements [service.Service].
+type Service struct {
+	service.Passive
+	*shared
+	open context.Context // ends when the store closes
+	stop context.CancelCauseFunc
+
+	unreadable sync.Map                  // the errors of damaged records that were logged
+	pulled     sync.Map                  // by group: when a pull consumer has last received a retry
+	marks      atomic.Pointer[readMarks] // while there is no group table
+	unswept    atomic.Bool               // the offsets in the revive topics may have to move
+	orders     lazy.Value[struct{}]      // loaded once revive.OrderFile has proved readable
+
+	// The turn is held to change these.
+	leading  context.Context // nil between two terms
+	table    atomic.Pointer[groupTable]
+	queues   sync.Map // pops.Key to *Queue
+	opened   atomic.Int32
+	detached bool      // an open queue may lack its group
+	leftover []string  // deleted topics that Unlist has yet to take from the table
+	cutAt    time.Time // end of the last truncation
+	vacated  int64     // physical offset before which retention has last moved the jobs
 }
 
 var (
@@ -155,32 +149,37 @@ var (
 
 // New returns the service of a store.
 func New(store Store, b *batches.Service, logger *slog.Logger, o Options) *Service {
-	s := &Service{
-		Options: o, store: store, batches: b, logger: logger, nudged: make(chan struct{}, 1), turn: turn{held: service.NewTurn()}, surveying: service.NewTurn(),
-	}
+	s := &Service{shared: &shared{
+		Options: o, Store: store, batches: b, Logger: logger, nudged: make(chan struct{}, 1), Turn: turn{held: service.NewTurn()}, surveying: service.NewTurn(),
+	}}
+	s.offsets.shared = s.shared
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.agenda.reset()
 	s.audiences.byTopic = map[string]*audience{}
-	s.setup.Load, s.listedGroups.Load, s.orders.Load = s.loadSetup, s.loadGroups, s.checkOrders
-	s.entries.Load = func() (*entries, error) { return new(entries), nil }
+	s.orders.Load = func() (struct{}, error) {
+		_, err := pops.LoadOrders(s.FS)
+		return struct{}{}, err
+	}
+	s.Tables.OpenGroups = func(yield func(pops.Key, bool) bool) {
+		s.queues.Range(func(k, q any) bool { return yield(k.(pops.Key), q.(*Queue).Order().IsByQueue()) })
+	}
 	_ = s.Restore() // it cannot fail
 	return s
 }
 
 // Begin lets the service act as a leader before Lead runs. ctx is that of Lead.
 func (s *Service) Begin(ctx context.Context) {
-	_ = s.turn.always(func() { s.leading = ctx })
+	_ = s.Turn.always(func() { s.leading = ctx })
 }
 
 // Lead keeps the groups' jobs and offsets up to date until ctx ends.
 func (s *Service) Lead(ctx context.Context) {
 	s.Begin(ctx)
 	defer func() {
-		_ = s.turn.always(func() {
+		_ = s.Turn.always(func() {
 			s.leading = nil
 			s.dropTable(errNotLeading)
-			s.unentered.Clear()
-			s.newHabits.forget(func(habit, string) bool { return true }) // an open queue asks for them again
+			s.Tables.ForgetUnentered(func(string) bool { return true }) // an open queue asks for them again
 		})
 	}()
 	for u := (upkeep{Service: s}); ctx.Err() == nil; {
@@ -201,8 +200,8 @@ func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error)
 	if err := pops.CheckTakeover(s.FS); err != nil {
 		return err
 	}
-	return s.turn.Do(ctx, func() error {
-		s.turn.awaitFormer()
+	return s.Turn.Do(ctx, func() error {
+		s.Turn.awaitFormer()
 		s.dropTable(errTruncated)
 		defer func() { s.cutAt = time.Now() }()
 		return s.surveying.Do(ctx, func() error { return cut(ctx) })
@@ -211,19 +210,19 @@ func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error)
 
 // lowerOffsets keeps the offsets in the revive topics and in the marks from hiding the next records of those queues.
 func (s *Service) lowerOffsets() (changed bool) {
-	return cut.Lower(s.store.Progress(), func(group string, q names.Queue, at int64) int64 {
+	return cut.Lower(s.Store.Progress(), func(group string, q names.Queue, at int64) int64 {
 		if group != revive.Group && group != names.JobsGroup {
 			return at
 		}
-		return s.store.NextOffset(q.Topic, q.ID)
+		return s.Store.NextOffset(q.Topic, q.ID)
 	})
 }
 
 // Restore records which messages an earlier process may have handed out. The group table has ended before.
 func (s *Service) Restore() error {
-	_, end := s.store.Reader().Bounds()
+	_, end := s.Store.Reader().Bounds()
 	s.started.Store(end)
-	s.staleCopies.Store(true)
+	s.StaleCopies.Store(true)
 	s.copied.reset()
 	s.marks.Store(nil)
 	return nil
@@ -233,17 +232,17 @@ func (s *Service) Restore() error {
 // changes. After an error, acknowledged jobs may repeat. A failure of the tables is only logged: the next opening completes them.
 func (s *Service) Close(ctx context.Context) error {
 	defer s.Stop()
-	if s.store.Refusal() != nil {
+	if s.Store.Refusal() != nil {
 		return nil //nolint:nilerr // a closed or read-only store has nothing to record
 	}
 	unrecorded := s.CloseAllQueues(ctx)
-	s.complain(s.turn.Do(ctx, func() error {
+	s.Complain(s.Turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropTable(mappedfile.ErrClosed)
-		s.turn.awaitFormer()
-		s.complain(errors.Join(s.unlistLeftovers(ctx), s.EnterGroups(), s.saveOffsets())) // none depends on another
-		s.complain(s.saveKeptHabits())
-		neverUsed := pops.Journal(s.source()).To == 0
+		s.Turn.awaitFormer()
+		s.Complain(errors.Join(s.unlistLeftovers(ctx), s.Tables.EnterGroups(), s.offsets.save())) // none depends on another
+		s.Complain(s.Tables.SaveKeptHabits())
+		neverUsed := pops.Journal(s.Source()).To == 0
 		heldThroughout := s.Hold && s.table.Load() == nil
 		if neverUsed || heldThroughout {
 			return nil
@@ -252,19 +251,15 @@ func (s *Service) Close(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return s.enterAtClose(groups)
+		return s.Tables.EnterAtClose(KeysWhere(groups, func(g *Group) bool { return g.Works() && !g.forgotten() }))
 	}))
 	return unrecorded
 }
 
 // CloseAllQueues is [Service.CloseQueues] for all open queues. It also logs a failure.
 func (s *Service) CloseAllQueues(ctx context.Context) error {
-	var open []*Queue
-	for _, q := range s.queues.Range {
-		open = append(open, q.(*Queue))
-	}
-	err := s.CloseQueues(ctx, open...)
-	s.complain(err)
+	err := s.CloseQueues(ctx, s.openQueues()...)
+	s.Complain(err)
 	return err
 }
 
@@ -272,7 +267,7 @@ func (s *Service) CloseAllQueues(ctx context.Context) error {
 func (s *Service) Stop() { s.stop(mappedfile.ErrClosed) }
 
 // groups returns the groups of the group table. Without a table, it reads them from the log for this call.
-func (s *Service) groups(ctx context.Context) (map[pops.Key]*group, error) {
+func (s *Service) groups(ctx context.Context) (map[pops.Key]*Group, error) {
 	if t := s.table.Load(); t != nil {
 		return t.all(), nil
 	}
@@ -285,16 +280,16 @@ func (s *Service) groups(ctx context.Context) (map[pops.Key]*group, error) {
 
 // Stats returns the number of jobs, and how long ago the oldest one was handed out.
 func (s *Service) Stats() (n int64, age time.Duration) {
-	now := s.store.Now()
+	now := s.Store.Now()
 	oldest := now
 	groups, err := s.groups(context.Background())
-	s.complain(err)
+	s.Complain(err)
 	for _, g := range groups {
 		g.mu.Lock()
-		for _, gq := range g.groupQueues {
+		for _, gq := range g.Queues {
 			for j := range g.openJobs(gq) {
-				if !j.isUnread() {
-					n, oldest = n+1, min(oldest, j.since)
+				if !j.IsUnread() {
+					n, oldest = n+1, min(oldest, j.Since)
 				}
 			}
 		}
@@ -303,15 +298,12 @@ func (s *Service) Stats() (n int64, age time.Duration) {
 	return n, time.Duration(now-oldest) * time.Millisecond
 }
 
-// complain logs a failure of work that is tried again, at most once a minute.
-func (s *Service) complain(err error) {
+// Complain logs a failure of work that is tried again, at most once a minute.
+func (s *shared) Complain(err error) {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, errNotLeading) || errors.Is(err, mappedfile.ErrClosed) {
 		return
 	}
 	if now, last := time.Now().Unix(), s.complained.Load(); now-last >= 60 && s.complained.CompareAndSwap(last, now) {
-		s.logger.Error("the state of work queues is not up to date, so jobs may repeat or come late", "err", err)
+		s.Logger.Error("the state of work queues is not up to date, so jobs may repeat or come late", "err", err)
 	}
 }
-
-// Logger returns the store's logger.
-func (s *Service) Logger() *slog.Logger { return s.logger }

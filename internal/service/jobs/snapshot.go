@@ -1,8 +1,10 @@
 package jobs
 
 import (
+	"context"
 	"maps"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -12,62 +14,63 @@ type snapshot []queueSnapshot
 
 type queueSnapshot struct {
 	*pops.GroupQueue
-	jobs []jobSnapshot
+	jobs []pops.Job
 }
 
-// jobSnapshot is the part of a pops.Job that a group knows.
-type jobSnapshot struct {
-	attemptRecord
-	offset, since    int64
-	recorded, marked bool
+// Describe adds copies of the group's queues to a state. The caller holds mu.
+func (g *Group) Describe(to *pops.State) { g.snapshot(true).addTo(to) }
+
+// AddTo is describe for a caller without a lock. It returns the end of the log at the moment of the copy.
+func (g *Group) AddTo(ctx context.Context, to *pops.State, withJobs bool) (logEnd int64, _ error) {
+	var copied snapshot
+	err := g.Exclusively(ctx, func() error {
+		copied = g.snapshot(withJobs)
+		_, logEnd = g.Store.Reader().Bounds()
+		return nil
+	})
+	copied.addTo(to)
+	return logEnd, err
 }
 
-// describe adds copies of the group's queues to a state. The caller holds mu.
-func (g *group) describe(to *pops.State) { g.snapshot(true).addTo(to) }
+// JobOf returns a job as package pops has it. The caller holds mu.
+func (g *Group) JobOf(j *board.Job) pops.Job {
+	a := j.Until(j.Deadline)
+	if j.HasHandler() {
+		a.Deadline = max(a.Deadline, g.Store.Now()+j.Taker.Invisible)
+	}
+	return pops.Job{
+		Offset: j.Offset, Since: j.Since, Deadline: a.Deadline, Tries: a.Tries, LastError: g.LastErrors[j],
+		Recorded: board.Timed.Has(j.State), Failed: a.Waits != board.NoWait, Postponed: a.IsPostponed(), Marked: g.StaysInPlace(j) || j.Line != nil,
+	}
+}
 
 // snapshot copies the group's queues. The caller holds mu.
-func (g *group) snapshot(withJobs bool) snapshot {
-	all := make(snapshot, len(g.groupQueues))
-	for i, gq := range g.groupQueues {
+func (g *Group) snapshot(withJobs bool) snapshot {
+	all := make(snapshot, len(g.Queues))
+	for i, gq := range g.Queues {
 		all[i].GroupQueue = &pops.GroupQueue{
-			GroupQueueKey: g.Queue(gq.From, gq.ID), Next: gq.next, Done: maps.Clone(gq.done), Cancelled: maps.Clone(gq.cancelled), Resets: gq.Clone(),
+			GroupQueueKey: g.Queue(gq.From, gq.ID), Next: gq.Next, Done: maps.Clone(gq.Done), Cancelled: maps.Clone(gq.Cancelled), Resets: gq.Clone(),
 		}
-		if stored := g.storedOffset(gq); stored != gq.saved {
+		if stored := g.storedOffset(gq); stored != gq.Saved {
 			all[i].Next = max(stored, gq.Ended)
 		}
 		if !withJobs {
 			continue
 		}
-		all[i].jobs = make([]jobSnapshot, 0, len(gq.jobs))
+		all[i].jobs = make([]pops.Job, 0, len(gq.Jobs))
 		for j := range g.openJobs(gq) {
-			all[i].jobs = append(all[i].jobs, g.snapshotOf(j))
+			all[i].jobs = append(all[i].jobs, g.JobOf(j))
 		}
 	}
 	return all
-}
-
-func (g *group) snapshotOf(j *job) jobSnapshot {
-	a := j.until(j.deadline)
-	a.lastError = g.lastErrors[j]
-	if j.hasHandler() {
-		a.deadline = max(a.deadline, g.store.Now()+j.taker.invisible)
-	}
-	return jobSnapshot{a, j.offset, j.since, timed.has(j.state), g.staysInPlace(j) || j.line != nil}
 }
 
 func (s snapshot) addTo(state *pops.State) {
 	for _, q := range s {
 		q.Jobs = make(map[int64]*pops.Job, len(q.jobs))
 		for i := range q.jobs {
-			q.Jobs[q.jobs[i].offset] = q.jobs[i].job()
+			q.Jobs[q.jobs[i].Offset] = &q.jobs[i]
 		}
 		state.Queues[q.GroupQueueKey] = q.GroupQueue
-	}
-}
-
-func (j jobSnapshot) job() *pops.Job {
-	return &pops.Job{
-		Offset: j.offset, Since: j.since, Deadline: j.deadline, Tries: j.tries, LastError: j.lastError,
-		Recorded: j.recorded, Failed: j.waits != noWait, Postponed: j.isPostponed(), Marked: j.marked,
 	}
 }

@@ -15,15 +15,15 @@ import (
 // source is the store as package pops reads it. Release it after the last record.
 type source struct {
 	records *reader.Source
-	*Service
+	*shared
 }
 
-func (s *Service) source() source { return source{s.store.Reader().Source(), s} }
+func (s *shared) Source() source { return source{s.Store.Reader().Source(), s} }
 
 func (s source) Release() { s.records.Release() }
 
 func (s source) Bounds(topic string, id int32) (first, end int64) {
-	return s.store.Visible(s.store.Reader().Queue(topic, id))
+	return s.Store.Visible(s.Store.Reader().Queue(topic, id))
 }
 
 // Record does not call a record damaged while the broker group may still repair it.
@@ -36,14 +36,14 @@ func (s source) Record(topic string, id int32, at int64) (*commitlog.Record, err
 }
 
 func (s source) Unit(topic string, id int32, at int64) (consumequeue.Unit, error) {
-	return unitAt(s.store.Reader().Queue(topic, id), at)
+	return unitAt(s.Store.Reader().Queue(topic, id), at)
 }
 
-func (s source) NextOffset(topic string, id int32) int64 { return s.store.NextOffset(topic, id) }
+func (s source) NextOffset(topic string, id int32) int64 { return s.Store.NextOffset(topic, id) }
 
 func (s source) ReviveQueues() (all []names.Queue) {
-	for topic := range s.store.Topics(names.RevivePrefix) {
-		for q := range s.store.Reader().Queues(topic) {
+	for topic := range s.Store.Topics(names.RevivePrefix) {
+		for q := range s.Store.Reader().Queues(topic) {
 			all = append(all, names.Queue{Topic: topic, ID: q.ID()})
 		}
 	}
@@ -51,29 +51,29 @@ func (s source) ReviveQueues() (all []names.Queue) {
 }
 
 func (s source) Offset(topic, group string, id int32) (int64, bool) {
-	return s.store.Progress().Offset(topic, group, id)
+	return s.Store.Progress().Offset(topic, group, id)
 }
 
 func (s source) Floor(topic string, id int32) int64 {
-	return s.Removals.Floor(s.store.Reader().Queue(topic, id))
+	return s.Removals.Floor(s.Store.Reader().Queue(topic, id))
 }
 
 func (s source) DeletedAt(topic string) int64 { return s.Removals.DeletedAt(topic) }
 
 func (s source) QueueIDs(topic string) (ids []int32) {
-	for q := range s.store.Reader().Queues(topic) {
+	for q := range s.Store.Reader().Queues(topic) {
 		ids = append(ids, q.ID())
 	}
 	slices.Sort(ids)
 	return ids
 }
 
-func (s source) OffsetTopics(group string) []string { return s.store.Progress().Topics(group) }
+func (s source) OffsetTopics(group string) []string { return s.Store.Progress().Topics(group) }
 
-func (s source) Delay(level int) progress.Delay { return s.store.Progress().Delay(level) }
+func (s source) Delay(level int) progress.Delay { return s.Store.Progress().Delay(level) }
 
 func (s source) RecordAt(physical int64) *commitlog.Record {
-	r, v, err := s.store.Reader().Find(physical)
+	r, v, err := s.Store.Reader().Find(physical)
 	defer v.Release()
 	if err != nil {
 		return nil

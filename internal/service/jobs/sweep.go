@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -33,8 +34,8 @@ func (u *upkeep) sweep(ctx context.Context) error {
 		u.unswept.Store(true)
 		return err
 	}
-	err = u.commitOffsets(ctx, found.ReviveOffsets()...)
-	err = cmp.Or(err, found.dropFinished(ctx)) // those check points are in no revive queue, so the offsets do not concern them
+	err = u.offsets.log(ctx, !u.offsets.byBatch, found.ReviveOffsets()...)
+	err = cmp.Or(err, found.Store.EndTimers(ctx, found.FinishedTimers())) // those check points are in no revive queue, so the offsets do not concern them
 	if err != nil {
 		u.unswept.Store(true)
 		return err
@@ -44,8 +45,8 @@ func (u *upkeep) sweep(ctx context.Context) error {
 }
 
 // countRevives returns how many records of the revive queues their offsets have not passed, and how many those queues have ever had.
-func (s *Service) countRevives() (unrevived, total int64) {
-	for _, q := range pops.Unrevived(s.source()) {
+func (u *upkeep) countRevives() (unrevived, total int64) {
+	for _, q := range pops.Unrevived(u.Source()) {
 		unrevived, total = unrevived+max(0, q.To-q.From), total+q.To
 	}
 	return unrevived, total
@@ -63,76 +64,62 @@ func (u *upkeep) isSweepWorthIt(unrevived, added int64) bool {
 	toRead := unrevived
 	for _, g := range u.table.Load().all() {
 		g.mu.Lock()
-		toRead += int64(len(g.groupQueues) + len(g.timeline) + g.lines.waiting)
+		toRead += int64(len(g.Queues) + len(g.Timeline) + g.Lines.Waiting)
 		g.mu.Unlock()
 	}
 	wasCut := added < 0
 	return toRead <= cheapSweep || 4*added >= toRead || wasCut
 }
 
-func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset) error {
-	if len(offsets) == 0 {
-		return nil
-	}
-	d := s.batches.NewDraft()
-	defer d.Release()
-	d.Offsets = append(d.Offsets, offsets...)
-	if !s.byBatch {
-		s.markUnsaved()
-	}
-	d.Admit() // deletion waits for the turn
-	return s.store.Commit(ctx, d)
-}
-
 // compact writes the valid marks again, so that the next reading of the log can skip all earlier ones.
 func (u *upkeep) compact(ctx context.Context, t *groupTable) error {
-	journal := pops.Journal(u.source())
+	journal := pops.Journal(u.Source())
 	if journal.To-journal.From < maxJournal+2*u.restated || u.awaitsRemedy() { // a pops.MarkLost must wait for its remedy
 		return nil
 	}
 	u.restated = 0
 	restored := u.validRestores(t)
 	for _, g := range t.all() {
-		err := g.exclusively(ctx, func() error {
-			e := g.newEdit()
-			e.marks, restored = append(g.validMarks(), restored...), nil
-			u.restated += int64(len(e.marks)/pops.MarksPerRecord + 1)
-			return e.commit(ctx)
+		err := g.Exclusively(ctx, func() error {
+			e := g.NewEdit()
+			e.Marks, restored = append(g.validMarks(), restored...), nil
+			u.restated += int64(len(e.Marks)/pops.MarksPerRecord + 1)
+			return e.Commit(ctx)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return u.commitOffsets(ctx, batchlog.Offset{Topic: names.JobsTopic, Group: names.JobsGroup, Offset: journal.To})
+	return u.offsets.log(ctx, !u.offsets.byBatch, batchlog.Offset{Topic: names.JobsTopic, Group: names.JobsGroup, Offset: journal.To})
 }
 
-func (g *group) validMarks() (marks []pops.Mark) {
-	for _, gq := range g.groupQueues {
-		if g.hasLimits() {
-			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: max(gq.limit, gq.suspect)})
+func (g *Group) validMarks() (marks []pops.Mark) {
+	for _, gq := range g.Queues {
+		if g.HasLimits() {
+			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: max(gq.Limit, gq.Suspect)})
 		}
-		if gq.pendingBefore > max(0, gq.saved) {
-			marks = append(marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: gq.pendingBefore})
+		if gq.PendingBefore > max(0, gq.Saved) {
+			marks = append(marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: gq.PendingBefore})
 		}
-		marks = append(marks, gq.Marks(g.source(), g.Queue(gq.From, gq.ID))...)
-		first, _ := g.store.Reader().QueueBounds(gq.topic, gq.ID)
+		marks = append(marks, gq.Marks(g.Source(), g.Queue(gq.From, gq.ID))...)
+		first, _ := g.Store.Reader().QueueBounds(gq.Topic, gq.ID)
 		if g.Key == g.Scheduled() { // no offset passes these
-			gq.dropDoneBefore(first)
+			gq.DropDoneBefore(first)
 		}
-		for _, at := range slices.Sorted(maps.Keys(gq.done)) {
+		for _, at := range slices.Sorted(maps.Keys(gq.Done)) {
 			marks = append(marks, pops.Mark{Kind: pops.MarkDone, Queue: gq.QueueKey, Offset: at})
-			if gq.cancelled[at] {
+			if gq.Cancelled[at] {
 				marks = append(marks, pops.Mark{Kind: pops.MarkCancelled, Queue: gq.QueueKey, Offset: at})
 			}
 		}
-		for _, j := range gq.loose {
-			a := j.until(j.deadline)
-			a.lastError = g.lastErrors[j.job]
-			if j.logged == counted {
-				a.deadline = 0
+		for _, j := range gq.Loose {
+			a := j.Until(j.Deadline)
+			a.LastError = g.LastErrors[j.Job]
+			if j.Logged == board.Counted {
+				a.Deadline = 0
 			}
-			if j.hasMark() {
-				marks = j.appendHeld(marks, a)
+			if j.HasMark() {
+				marks = j.AppendHeld(marks, a)
 			}
 		}
 	}

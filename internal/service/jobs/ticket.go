@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
@@ -16,11 +17,11 @@ import (
 // ticket is the receipt of package workqueue. Unlike a [Receipt], it need not have RocketMQ's form. It comes from a client, so Resume
 // compares each of its fields with the job.
 type ticket struct {
-	position // of the record when the job was handed out
-	id       backlog.ID
-	since    int64 // ms
-	attempt  uint32
-	seal     [sealSize]byte // of the topic and the group
+	board.Position // of the record when the job was handed out
+	id             backlog.ID
+	since          int64 // ms
+	attempt        uint32
+	seal           [sealSize]byte // of the topic and the group
 }
 
 const (
@@ -36,7 +37,7 @@ func sealOf(k pops.Key) [sealSize]byte {
 
 // Ticket returns the text that names the attempt. The request must have been Resumable.
 func (d *Delivery) Ticket() [TicketSize]byte {
-	at := position{pops.QueueKey{From: d.source, ID: d.queueID}, d.offset}
+	at := board.Position{QueueKey: pops.QueueKey{From: d.source, ID: d.queueID}, Offset: d.offset}
 	return ticket{at, d.Original().ID(), d.since, uint32(d.Attempt), d.queue.seal}.text()
 }
 
@@ -44,7 +45,7 @@ func (t ticket) text() (text [TicketSize]byte) {
 	var b [ticketBytes]byte
 	b[0] = byte(t.From)
 	binary.BigEndian.PutUint32(b[1:], uint32(t.ID))
-	binary.BigEndian.PutUint64(b[5:], uint64(t.offset))
+	binary.BigEndian.PutUint64(b[5:], uint64(t.Offset))
 	binary.BigEndian.PutUint32(b[13:], uint32(t.id.QueueID))
 	binary.BigEndian.PutUint64(b[17:], uint64(t.id.Offset))
 	binary.BigEndian.PutUint64(b[25:], uint64(t.since))
@@ -64,7 +65,7 @@ func parseTicket(text string) (t ticket, ok bool) {
 	}
 	t.From = pops.From(b[0])
 	t.ID = int32(binary.BigEndian.Uint32(b[1:]))
-	t.offset = int64(binary.BigEndian.Uint64(b[5:]))
+	t.Offset = int64(binary.BigEndian.Uint64(b[5:]))
 	t.id.QueueID = int32(binary.BigEndian.Uint32(b[13:]))
 	t.id.Offset = int64(binary.BigEndian.Uint64(b[17:]))
 	t.since = int64(binary.BigEndian.Uint64(b[25:]))
@@ -75,14 +76,14 @@ func parseTicket(text string) (t ticket, ok bool) {
 
 // timeOfAttempt returns the time of a job's next attempt. A release or a reset can repeat an attempt's number within a millisecond,
 // and then only the time tells the tickets apart.
-func (r *round) timeOfAttempt(j *job) int64 {
-	wasHandedOut := j.state == waiting && !j.inLine()
+func (r *round) timeOfAttempt(j *board.Job) int64 {
+	wasHandedOut := j.State == board.Waiting && !j.InLine()
 	switch {
 	case !r.Resumable:
 		return r.now
-	case wasHandedOut && r.now <= j.since:
-		return j.since + 1
-	case r.now == j.gq.ResetAt:
+	case wasHandedOut && r.now <= j.Since:
+		return j.Since + 1
+	case r.now == j.Queue.ResetAt:
 		return r.now + 1
 	}
 	return r.now
@@ -90,7 +91,7 @@ func (r *round) timeOfAttempt(j *job) int64 {
 
 // Resume returns the attempt that the text of a ticket names, while its time runs.
 func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
-	g, err := q.current(ctx)
+	g, err := q.Current(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +100,9 @@ func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
 		return nil, fmt.Errorf("%w: %.80q is not a receipt of topic %s and group %s", ErrExpired, text, g.Topic, g.Name)
 	}
 	g.lockSoon()
-	d, err := g.resumeAt(q, t, t.position)
-	mayBeParked := g.hasParkedJobs()
+	d, err := g.resumeAt(q, t, t.Position)
+	parking := g.ByKey[parkingQueue]
+	mayBeParked := parking != nil && len(parking.Jobs) > 0
 	g.mu.Unlock()
 	if d == nil && err == nil && mayBeParked {
 		d, err = g.resumeParked(ctx, q, t)
@@ -113,17 +115,12 @@ func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
 
 var parkingQueue = pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue}
 
-func (g *group) hasParkedJobs() bool {
-	gq := g.byKey[parkingQueue]
-	return gq != nil && len(gq.jobs) > 0
-}
-
 // resumeParked looks for the job of a ticket among those that retention has moved.
-func (g *group) resumeParked(ctx context.Context, q *Queue, t ticket) (d *Delivery, err error) {
-	err = g.turn.Do(ctx, func() error {
+func (g *Group) resumeParked(ctx context.Context, q *Queue, t ticket) (d *Delivery, err error) {
+	err = g.Turn.Do(ctx, func() error {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		places, err := g.copiesOf(t.id)
+		places, err := g.CopiesOf(t.id)
 		for _, at := range places {
 			if at.QueueKey == parkingQueue && d == nil && err == nil {
 				d, err = g.resumeAt(q, t, at)
@@ -135,30 +132,25 @@ func (g *group) resumeParked(ctx context.Context, q *Queue, t ticket) (d *Delive
 }
 
 // resumeAt returns nil unless the job at a place has the ticket. The caller holds mu.
-func (g *group) resumeAt(q *Queue, t ticket, at position) (*Delivery, error) {
-	gq := g.byKey[at.QueueKey]
+func (g *Group) resumeAt(q *Queue, t ticket, at board.Position) (*Delivery, error) {
+	gq := g.ByKey[at.QueueKey]
 	if gq == nil || g.queue != q || g.term.Err() != nil {
 		return nil, nil
 	}
-	j := gq.jobs[at.offset]
-	if j == nil || !j.isWithWorker(g.store.Now()) || j.since != t.since {
+	j := gq.Jobs[at.Offset]
+	if j == nil || !j.IsWithWorker(g.Store.Now()) || j.Since != t.since {
 		return nil, nil
 	}
-	d := &Delivery{Lease: Lease{q, g, j, j.offset, j.lease, gq.ID}, source: gq.From, since: j.since, deadline: j.deadline}
+	d := &Delivery{Lease: Lease{q, g, j, j.Offset, j.Lease, gq.ID}, source: gq.From, since: j.Since, deadline: j.Deadline}
 	switch err := g.readJob(j, &d.Stored); {
 	case reader.IsGone(err):
 		return nil, nil
 	case err != nil:
 		return nil, err
 	}
-	d.Attempt = j.attempt()
+	d.Attempt = j.Attempt()
 	if d.Original().ID() != t.id || uint32(d.Attempt) != t.attempt {
 		return nil, nil
 	}
 	return d, nil
-}
-
-// isWithWorker reports whether a worker may be at a job.
-func (j *job) isWithWorker(now int64) bool {
-	return (j.state == running || j.state == refused) && j.endsAfter(now)
 }

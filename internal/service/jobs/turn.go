@@ -45,3 +45,11 @@ func (t *turn) afterwards(wait func() error) { t.later = append(t.later, wait) }
 
 // awaitFormer waits until the former holders are done with the disk. The caller holds the turn.
 func (t *turn) awaitFormer() { t.waiting.Wait() }
+
+// afterwardsLogged is turn.afterwards for a wait whose failure is only logged.
+func (s *shared) afterwardsLogged(wait func() error) {
+	s.Turn.afterwards(func() error {
+		s.Complain(wait())
+		return nil
+	})
+}

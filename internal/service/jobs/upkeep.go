@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 )
 
 const (
@@ -24,21 +25,21 @@ const (
 // upkeep is the service's own work during one term.
 type upkeep struct {
 	*Service
-	informed               *Lister // see listClosed
+	informed               *listing.Lister // see listClosed
 	nextTick, nextSweep    time.Time
 	nextAttempt            time.Time // to attach the open queues, after a failure
 	nextUnlisting          time.Time
 	nextRestore, nextEntry time.Time
 	restated               int64 // records that the last compaction wrote
 	swept                  int64 // the total of countRevives at the last sweep
-	tickedMoves            int64 // Service.moves at the last tick, which saves them
+	tickedMoves            int64 // offsetFile.moves at the last tick, which saves them
 	slept                  bool  // no tick was needed after the last step
 	failed                 bool  // the last tick has left work undone
 }
 
 // takeTurn makes one step, and returns the time until the next, or 0 for none.
 func (u *upkeep) takeTurn(ctx context.Context) (pause time.Duration) {
-	unsaved := u.turn.always(func() {
+	unsaved := u.Turn.always(func() {
 		untilStep := u.step(ctx)
 		untilUnlisting := u.retryUnlisting(ctx)
 		pause = cmp.Or(untilStep, untilUnlisting)
@@ -46,7 +47,7 @@ func (u *upkeep) takeTurn(ctx context.Context) (pause time.Duration) {
 	if unsaved == nil {
 		return pause
 	}
-	u.complain(unsaved)
+	u.Complain(unsaved)
 	u.failed, u.slept = true, false
 	return min(cmp.Or(pause, tickEvery), tickEvery)
 }
@@ -61,14 +62,14 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	}
 	if err := u.attachAll(ctx); err != nil {
 		u.nextAttempt = time.Now().Add(tickEvery)
-		u.complain(err)
+		u.Complain(err)
 		return tickEvery
 	}
 	t := u.table.Load()
 	if needsTable := t == nil && !u.Hold; needsTable || u.isRestoreDue() {
 		u.nextRestore = time.Now().Add(sweepEvery)
 		if _, err := u.refresh(ctx); err != nil {
-			u.complain(err)
+			u.Complain(err)
 			return sweepEvery
 		}
 		t = u.table.Load()
@@ -78,9 +79,9 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	}
 	u.listClosed(ctx, t)
 	tick := u.takeTick()
-	active := u.agenda.due(u.store.Now)
+	active := u.agenda.due(u.Store.Now)
 	if tick {
-		u.byBatch = u.store.Progress().HasMoreThan(offsetsPerBatch * max(1, len(active)))
+		u.offsets.byBatch = u.Store.Progress().HasMoreThan(offsetsPerBatch * max(1, len(active)))
 	}
 	for _, g := range active {
 		if t.group(g.Key) == g {
@@ -91,14 +92,14 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	}
 	if tick {
 		u.enterGroups()
-		u.turn.afterwards(u.offsetsSaver())
-		u.tickedMoves = u.moves
+		u.Turn.afterwards(u.offsets.saver())
+		u.tickedMoves = u.offsets.moves
 		var err error
 		if u.mayWrite() && !t.isEmpty() { // these write only batches, so they need neither the saved offsets nor each other
 			err = cmp.Or(u.compact(ctx, t), u.sweep(ctx))
 		}
 		u.failed = err != nil
-		u.complain(err)
+		u.Complain(err)
 	}
 	return u.pause(t)
 }
@@ -111,7 +112,7 @@ func (u *upkeep) isRestoreDue() bool {
 // enterGroups spends at most a tenth of the time on the tables, however large they are.
 func (u *upkeep) enterGroups() {
 	if began := time.Now(); !began.Before(u.nextEntry) {
-		u.complain(u.EnterGroups())
+		u.Complain(u.Tables.EnterGroups())
 		u.nextEntry = began.Add(10 * time.Since(began))
 	}
 }
@@ -143,7 +144,7 @@ func (u *upkeep) pause(t *groupTable) time.Duration {
 	case active, deadline != never && !maySleepLong:
 		return pollEvery
 	case deadline != never:
-		return time.Duration(max(1, min(deadline-u.store.Now(), service.LookAtClockEvery.Milliseconds()))) * time.Millisecond
+		return time.Duration(max(1, min(deadline-u.Store.Now(), service.LookAtClockEvery.Milliseconds()))) * time.Millisecond
 	case unfinished:
 		return tickEvery
 	}
@@ -152,8 +153,8 @@ func (u *upkeep) pause(t *groupTable) time.Duration {
 
 // needsTick reports whether the service has work for the next tick, apart from that of the active groups.
 func (u *upkeep) needsTick(t *groupTable) bool {
-	unsaved := u.moves > max(u.tickedMoves, u.savedMoves.Load())
-	if u.failed || unsaved || u.hasUnentered() || u.hasUnsavedHabits() {
+	unsaved := u.offsets.moves > max(u.tickedMoves, u.offsets.savedMoves.Load())
+	if u.failed || unsaved || u.Tables.HasUnsaved() {
 		return true
 	}
 	if !u.mayWrite() || t.isEmpty() {
@@ -164,7 +165,7 @@ func (u *upkeep) needsTick(t *groupTable) bool {
 
 // visit does what is due for an active group, and lets it rest after a tick without a change. Its steps are independent, and all
 // run after a failure. For example, the time of a job must be renewed even if other jobs cannot be recorded.
-func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
+func (u *upkeep) visit(ctx context.Context, g *Group, tick bool) {
 	quiet := false
 	if tick {
 		quiet = !g.recentlyActive.Swap(false)
@@ -177,19 +178,19 @@ func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
 	woken := g.woken.Swap(false)
 	needsPoll := tick
 	if !tick && g.queue != nil {
-		needsPoll = woken || g.firstDeadline() <= u.store.Now()
+		needsPoll = woken || g.firstDeadline() <= u.Store.Now()
 	}
 	if needsPoll {
 		err = cmp.Or(err, g.poll(ctx))
 	}
 	if g.queue != nil && tick {
 		defer g.queue.changed.Store(true)
-		err = cmp.Or(err, g.exclusively(ctx, func() error {
+		err = cmp.Or(err, g.Exclusively(ctx, func() error {
 			g.updateListing()
 			return cmp.Or(g.flush(ctx, false), g.renew(ctx))
 		}), u.takeOver(ctx, g))
 	}
-	u.complain(err)
+	u.Complain(err)
 	if err != nil {
 		g.keepActive()
 	} else if quiet {
@@ -198,7 +199,7 @@ func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
 }
 
 // poll lets due jobs come again, and finds new queues. The caller holds the turn.
-func (g *group) poll(ctx context.Context) (err error) {
+func (g *Group) poll(ctx context.Context) (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.queue == nil {
@@ -207,11 +208,11 @@ func (g *group) poll(ctx context.Context) (err error) {
 		g.readNews()
 	}
 	g.dropTrimmed()
-	for now, n := g.store.Now(), 0; n < 64 && err == nil && g.firstDue(now) != nil; n++ { // a flood must not delay the ticks
+	for now, n := g.Store.Now(), 0; n < 64 && err == nil && g.FirstDue(now) != nil; n++ { // a flood must not delay the ticks
 		err = g.expire(ctx, now)
 	}
 	if g.queue == nil && err == nil {
-		g.takeChanged() // a closed group has no ticks
+		g.TakeChanged() // a closed group has no ticks
 	}
 	return err
 }

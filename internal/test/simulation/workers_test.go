@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -31,9 +32,9 @@ type lease interface {
 
 func (c *crew) open(store *rocketstore.Store) error {
 	if c.pops {
-		order := jobs.Unordered
+		order := board.Unordered
 		if c.Ordered {
-			order = jobs.InRuns
+			order = board.InRuns
 		}
 		q, err := (*assembly.Store)(store).Jobs().Open(jobTopic, c.name, jobs.Config{MaxAttempts: func() int { return c.MaxAttempts }, Order: order, Cluster: c.Cluster, Broker: c.BrokerName})
 		if err == nil {

@@ -1,4 +1,4 @@
-package jobs
+package board
 
 import (
 	"fmt"
@@ -15,9 +15,9 @@ import (
 
 // modelJob is all that the rules depend on.
 type modelJob struct {
-	*job
+	*Job
 	key      uint64 // 0 for none
-	rank     rank
+	rank     Rank
 	isOut    bool
 	deadline int64 // 0 unless its time runs
 	hasPoint bool
@@ -26,9 +26,9 @@ type modelJob struct {
 // trial runs a board beside a model that keeps its jobs in one list, and searches that for each answer.
 type trial struct {
 	*testing.T
-	board
+	Board
 	rng            *rand.Rand
-	topic, retries *groupQueue
+	topic, retries *Queue
 	end, now       int64 // of the topic's queue, and of the clock
 	model          []*modelJob
 }
@@ -36,9 +36,10 @@ type trial struct {
 func newTrial(t *testing.T, seed uint64) *trial {
 	tr := &trial{
 		T: t, rng: rand.New(rand.NewPCG(seed, 0)), end: 60, now: 1,
-		topic: newGroupQueue(pops.QueueKey{}, "T"), retries: newGroupQueue(pops.QueueKey{From: pops.FromRetry}, "R"),
+		topic: NewQueue(pops.QueueKey{}, "T"), retries: NewQueue(pops.QueueKey{From: pops.FromRetry}, "R"),
 	}
-	tr.onChange, tr.onWork = func() {}, func() {}
+	tr.Queues = []*Queue{tr.retries, tr.topic}
+	tr.OnChange, tr.OnWork = func() {}, func() {}
 	return tr
 }
 
@@ -47,14 +48,14 @@ func (tr *trial) mayStart(m *modelJob) bool {
 	if m.isOut || m.key == 0 {
 		return !m.isOut
 	}
-	if olderIsUnread := tr.topic.next < min(m.rank.place, tr.end); olderIsUnread {
+	if olderIsUnread := tr.topic.Next < min(m.rank.place, tr.end); olderIsUnread {
 		return false
 	}
 	return !slices.ContainsFunc(tr.model, func(o *modelJob) bool { return o.key == m.key && (o.isOut || o.rank.compare(m.rank) < 0) })
 }
 
-func (tr *trial) find(j *job) *modelJob {
-	return tr.model[slices.IndexFunc(tr.model, func(m *modelJob) bool { return m.job == j })]
+func (tr *trial) find(j *Job) *modelJob {
+	return tr.model[slices.IndexFunc(tr.model, func(m *modelJob) bool { return m.Job == j })]
 }
 
 // pick returns a matching job, or nil.
@@ -67,24 +68,24 @@ func (tr *trial) pick(match func(*modelJob) bool) *modelJob {
 }
 
 // read adds the next message of a queue as a waiting job.
-func (tr *trial) read(gq *groupQueue, r rank) {
-	m := &modelJob{job: tr.add(gq, gq.next), key: tr.rng.Uint64N(4), rank: r}
-	gq.next++
+func (tr *trial) read(gq *Queue, r Rank) {
+	m := &modelJob{Job: tr.Add(gq, gq.Next), key: tr.rng.Uint64N(4), rank: r}
+	gq.Next++
 	if m.key != 0 {
-		tr.join(m.job, tr.lines.lineOf(tr.topic, m.key), r)
+		tr.Join(m.Job, tr.Lines.LineOf(tr.topic, m.key), r)
 	}
-	tr.wait(m.job)
+	tr.Wait(m.Job)
 	tr.model = append(tr.model, m)
 }
 
 // next returns the job that a receiver would get, or nil.
-func (tr *trial) next() *job {
-	for _, gq := range []*groupQueue{tr.topic, tr.retries} {
-		if j := gq.firstReady(); j != nil {
+func (tr *trial) next() *Job {
+	for _, gq := range []*Queue{tr.topic, tr.retries} {
+		if j := gq.FirstReady(); j != nil {
 			return j
 		}
 	}
-	return tr.nextInLine(tr.topic, tr.end)
+	return tr.NextInLine(tr.topic, tr.end)
 }
 
 func (tr *trial) handOut() {
@@ -96,28 +97,28 @@ func (tr *trial) handOut() {
 	m := tr.find(j)
 	require.True(tr, tr.mayStart(m), "a job is offered out of order")
 	m.isOut, m.deadline = true, tr.now+1+tr.rng.Int64N(20)
-	tr.start(j, m.deadline)
+	tr.Start(j, m.deadline)
 }
 
 // expire lets the jobs come again whose time is over. Some stay on the move.
 func (tr *trial) expire() {
-	for j := tr.firstDue(tr.now); j != nil; j = tr.firstDue(tr.now) {
-		m, lease := tr.find(j), j.lease
+	for j := tr.FirstDue(tr.now); j != nil; j = tr.FirstDue(tr.now) {
+		m, lease := tr.find(j), j.Lease
 		require.Nil(tr, tr.pick(func(o *modelJob) bool { return o.deadline != 0 && o.deadline < m.deadline }))
 		require.LessOrEqual(tr, m.deadline, tr.now)
 		m.deadline, m.isOut = 0, tr.rng.IntN(4) == 0
 		if m.isOut {
-			tr.beginMove(j)
+			tr.BeginMove(j)
 		} else {
-			tr.wait(j)
+			tr.Wait(j)
 		}
-		require.NotEqual(tr, lease, j.lease)
+		require.NotEqual(tr, lease, j.Lease)
 	}
 	require.Nil(tr, tr.pick(func(m *modelJob) bool { return m.deadline != 0 && m.deadline <= tr.now }))
 }
 
 func (tr *trial) settle(m *modelJob) {
-	tr.finish(m.job)
+	tr.Finish(m.Job)
 	tr.model = slices.DeleteFunc(tr.model, func(o *modelJob) bool { return o == m })
 }
 
@@ -125,10 +126,10 @@ func (tr *trial) step() {
 	anyJob := tr.pick(func(*modelJob) bool { return true })
 	outJob := tr.pick(func(m *modelJob) bool { return m.isOut })
 	switch n := tr.rng.IntN(14); {
-	case n < 2 && tr.topic.next < tr.end:
-		tr.read(tr.topic, rank{tr.topic.next, lastTie})
+	case n < 2 && tr.topic.Next < tr.end:
+		tr.read(tr.topic, Rank{tr.topic.Next, lastTie})
 	case n == 2: // a redriven letter, or the copy of an old message
-		tr.read(tr.retries, rankAt(tr.rng.Int64N(tr.end+5), tr.retries.next))
+		tr.read(tr.retries, RankAt(tr.rng.Int64N(tr.end+5), tr.retries.Next))
 	case n < 6:
 		tr.handOut()
 	case n == 6:
@@ -136,39 +137,39 @@ func (tr *trial) step() {
 		tr.expire()
 	case n < 9 && outJob != nil:
 		tr.settle(outJob)
-	case n == 9 && outJob != nil && leased.has(outJob.state):
+	case n == 9 && outJob != nil && Leased.Has(outJob.State):
 		outJob.deadline = tr.now + 1 + tr.rng.Int64N(30)
-		tr.schedule(outJob.job, delayed, outJob.deadline)
+		tr.Schedule(outJob.Job, Delayed, outJob.deadline)
 	case n == 10 && outJob != nil: // released
 		outJob.isOut, outJob.deadline = false, 0
-		tr.wait(outJob.job)
+		tr.Wait(outJob.Job)
 	case n == 11 && anyJob != nil && tr.rng.IntN(4) == 0: // ended by a reset
 		tr.settle(anyJob)
 	case n == 12 && anyJob != nil:
 		anyJob.hasPoint = true
-		tr.setLogged(anyJob.job, pointed)
+		tr.SetLogged(anyJob.Job, Pointed)
 	case n == 13 && anyJob != nil: // moved by retention
-		anyJob.hasPoint, anyJob.logged = true, pointed
-		tr.relocate(anyJob.job, tr.retries, tr.retries.next)
-		tr.retries.next++
+		anyJob.hasPoint, anyJob.Logged = true, Pointed
+		tr.Relocate(anyJob.Job, tr.retries, tr.retries.Next)
+		tr.retries.Next++
 	}
 }
 
 // check compares the offsets and the counts.
 func (tr *trial) check() {
-	for _, gq := range []*groupQueue{tr.topic, tr.retries} {
-		floor := gq.next
+	for _, gq := range []*Queue{tr.topic, tr.retries} {
+		floor := gq.Next
 		for _, m := range tr.model {
-			if m.gq == gq && !m.hasPoint {
-				floor = min(floor, m.offset)
+			if m.Queue == gq && !m.hasPoint {
+				floor = min(floor, m.Offset)
 			}
 		}
-		require.Equal(tr, floor, gq.floor())
+		require.Equal(tr, floor, gq.Floor())
 	}
 	inLine, keys := 0, map[uint64]bool{}
 	for _, m := range tr.model {
-		require.Equal(tr, m.isOut, out.has(m.state))
-		require.Same(tr, m.job, m.gq.jobs[m.offset])
+		require.Equal(tr, m.isOut, out.Has(m.State))
+		require.Same(tr, m.Job, m.Queue.Jobs[m.Offset])
 		if m.key != 0 {
 			keys[m.key] = true
 			if !m.isOut {
@@ -176,9 +177,9 @@ func (tr *trial) check() {
 			}
 		}
 	}
-	require.Equal(tr, inLine, tr.lines.waiting)
-	require.Len(tr, tr.lines.byKey, len(keys))
-	require.Len(tr, tr.model, len(tr.topic.jobs)+len(tr.retries.jobs))
+	require.Equal(tr, inLine, tr.Lines.Waiting)
+	require.Len(tr, tr.Lines.byKey, len(keys))
+	require.Len(tr, tr.model, len(tr.topic.Jobs)+len(tr.retries.Jobs))
 }
 
 func TestTheBoardAgreesWithAModel(t *testing.T) {
@@ -193,40 +194,40 @@ func TestTheBoardAgreesWithAModel(t *testing.T) {
 				tr.settle(tr.model[0])
 			}
 			require.Nil(t, tr.next())
-			require.Empty(t, tr.timeline)
-			require.Empty(t, tr.lines.byKey)
-			require.Empty(t, slices.Concat(tr.topic.loose, tr.retries.loose))
+			require.Empty(t, tr.Timeline)
+			require.Empty(t, tr.Lines.byKey)
+			require.Empty(t, slices.Concat(tr.topic.Loose, tr.retries.Loose))
 		})
 	}
 }
 
 func TestOnlyAWaitingOrFreshJobCanStartAndAFinishedOneStays(t *testing.T) {
-	for from := fresh; from <= finished; from++ {
-		mayRun := from == fresh || from == waiting || leased.has(from)
-		require.Equal(t, mayRun, successors[from].has(running), from)
-		require.Equal(t, from != finished, successors[from].has(finished), from)
-		require.False(t, successors[from].has(fresh), from)
+	for from := fresh; from <= Finished; from++ {
+		mayRun := from == fresh || from == Waiting || Leased.Has(from)
+		require.Equal(t, mayRun, successors[from].Has(Running), from)
+		require.Equal(t, from != Finished, successors[from].Has(Finished), from)
+		require.False(t, successors[from].Has(fresh), from)
 	}
-	require.PanicsWithValue(t, "jobs: a finished job cannot become waiting", func() { (&job{state: finished}).become(waiting) })
+	require.PanicsWithValue(t, "jobs: a finished job cannot become waiting", func() { (&Job{State: Finished}).become(Waiting) })
 }
 
 func TestALazyAcknowledgementKeepsItsKeyAndThenLeavesNothing(t *testing.T) {
 	tr := newTrial(t, 0)
-	l := tr.lines.lineOf(tr.topic, 1)
-	j := tr.add(tr.topic, 0)
-	tr.join(j, l, j.rank())
-	tr.start(j, 5)
-	require.False(t, j.hasLazyAcks())
-	tr.lines.ackLazily(j)
-	tr.finish(j)
-	require.Same(t, l, tr.lines.lineOf(tr.topic, 1))
-	require.Len(t, l.lazy, 1)
-	tr.lines.forgetAcks(tr.topic)
-	require.Empty(t, tr.lines.byKey)
+	l := tr.Lines.LineOf(tr.topic, 1)
+	j := tr.Add(tr.topic, 0)
+	tr.Join(j, l, j.Rank())
+	tr.Start(j, 5)
+	require.False(t, j.HasLazyAcks())
+	tr.Lines.ackLazily(j)
+	tr.Finish(j)
+	require.Same(t, l, tr.Lines.LineOf(tr.topic, 1))
+	require.Len(t, l.Lazy, 1)
+	tr.Lines.ForgetAcks(tr.topic)
+	require.Empty(t, tr.Lines.byKey)
 }
 
 func TestAJobTakesNoMoreThanItsSizeClass(t *testing.T) {
-	require.LessOrEqual(t, unsafe.Sizeof(job{}), uintptr(128))
+	require.LessOrEqual(t, unsafe.Sizeof(Job{}), uintptr(128))
 }
 
 func FuzzParseRank(f *testing.F) {
@@ -234,11 +235,11 @@ func FuzzParseRank(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		r, ok := parseRank(text)
+		r, ok := ParseRank(text)
 		if !ok {
 			return
 		}
-		again, _ := parseRank(r.String())
+		again, _ := ParseRank(r.String())
 		require.Equal(t, r, again)
 		require.GreaterOrEqual(t, r.place, int64(-1))
 		require.GreaterOrEqual(t, r.tie, int32(0))
@@ -247,21 +248,21 @@ func FuzzParseRank(f *testing.F) {
 
 func TestRoundsAndTicksFindOnlyTheQueuesAndJobsThatNeedThem(t *testing.T) {
 	tr := newTrial(t, 0)
-	blocker := tr.add(tr.topic, 0)
-	tr.join(blocker, tr.lines.lineOf(tr.topic, 1), blocker.rank())
-	tr.start(blocker, 100)
+	blocker := tr.Add(tr.topic, 0)
+	tr.Join(blocker, tr.Lines.LineOf(tr.topic, 1), blocker.Rank())
+	tr.Start(blocker, 100)
 	for at := int64(1); at <= 100; at++ {
-		j := tr.add(tr.topic, at)
-		tr.join(j, blocker.line, j.rank())
-		tr.wait(j)
-		tr.setLogged(j, pointed)
+		j := tr.Add(tr.topic, at)
+		tr.Join(j, blocker.Line, j.Rank())
+		tr.Wait(j)
+		tr.SetLogged(j, Pointed)
 	}
-	require.Zero(t, tr.activeQueues.len(), "a blocked key has no work for a receiver")
-	require.Equal(t, []*groupQueue{tr.topic}, tr.takeChanged())
-	require.Equal(t, []looseJob{{job: blocker}}, tr.topic.loose)
-	require.Empty(t, tr.takeChanged())
+	require.Zero(t, tr.ActiveQueues.Len(), "a blocked key has no work for a receiver")
+	require.Equal(t, []*Queue{tr.topic}, tr.TakeChanged())
+	require.Equal(t, []looseJob{{Job: blocker}}, tr.topic.Loose)
+	require.Empty(t, tr.TakeChanged())
 
-	tr.finish(blocker)
-	require.Same(t, tr.topic, tr.activeQueues.first())
-	require.Equal(t, []*groupQueue{tr.topic}, tr.takeChanged())
+	tr.Finish(blocker)
+	require.Same(t, tr.topic, tr.ActiveQueues.First())
+	require.Equal(t, []*Queue{tr.topic}, tr.TakeChanged())
 }

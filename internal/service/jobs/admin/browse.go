@@ -1,4 +1,4 @@
-package jobs
+package admin
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -42,14 +43,14 @@ func standingOf(s backlog.Stage) Standing {
 
 // Listed is a job in a list.
 type Listed struct {
-	Stored
+	jobs.Stored
 	ID       backlog.ID
 	Attempts int
 	Due      int64 // ms, or 0
 }
 
 // List yields the jobs with a standing. It goes on after an error that matches mappedfile.ErrCorrupt.
-func (q *Queue) List(ctx context.Context, s Standing) iter.Seq2[*Listed, error] {
+func List(ctx context.Context, q *jobs.Queue, s Standing) iter.Seq2[*Listed, error] {
 	return func(yield func(*Listed, error) bool) {
 		b := &browser{standing: s, yield: yield}
 		if err := b.run(ctx, q); err != nil && !errors.Is(err, errStopped) {
@@ -63,7 +64,7 @@ var errStopped = errors.New("stopped")
 
 // browser is one run of List.
 type browser struct {
-	*group
+	*jobs.Group
 	standing Standing
 	yield    func(*Listed, error) bool
 
@@ -78,14 +79,14 @@ type unreadRun struct {
 	offsets iter.Seq[int64]
 }
 
-func (b *browser) run(ctx context.Context, q *Queue) (err error) {
-	if b.group, err = q.current(ctx); err != nil {
+func (b *browser) run(ctx context.Context, q *jobs.Queue) (err error) {
+	if b.Group, err = q.Current(ctx); err != nil {
 		return err
 	}
-	if err := b.store.WaitWritten(ctx); err != nil && !errors.Is(err, syscall.ENOSPC) {
+	if err := b.Store.WaitWritten(ctx); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
-	if err := b.Survey(ctx, func(s *Survey) error { return b.findPlaces(ctx, s) }); err != nil {
+	if err := Look(ctx, q.Service, func(s *Survey) error { return b.findPlaces(ctx, s) }); err != nil {
 		return err
 	}
 	for i := range b.work {
@@ -97,7 +98,7 @@ func (b *browser) run(ctx context.Context, q *Queue) (err error) {
 	}
 	for _, run := range b.unread {
 		for at := range run.offsets {
-			if err := b.emit(ctx, func(to *Listed) error { return b.readAt(pops.QueueKey{ID: run.queueID}, at, &to.Stored) }); err != nil {
+			if err := b.emit(ctx, func(to *Listed) error { return b.ReadAt(pops.QueueKey{ID: run.queueID}, at, &to.Stored) }); err != nil {
 				return err
 			}
 		}
@@ -136,13 +137,8 @@ func (b *browser) findPlaces(ctx context.Context, s *Survey) error {
 // emit reads a job and yields it. It leaves out one whose record was deleted since the survey.
 func (b *browser) emit(ctx context.Context, read func(*Listed) error) error {
 	job := new(Listed)
-	b.reading.RLock() // a cut of the log waits for it
-	err := cmp.Or(ctx.Err(), context.Cause(b.term))
-	if err == nil {
-		err = read(job)
-	}
-	b.reading.RUnlock()
-	job.ID = job.original.ID()
+	err := b.WhileUncut(ctx, func() error { return read(job) })
+	job.ID = job.Origin.ID()
 	switch {
 	case errors.Is(err, mappedfile.ErrCorrupt):
 		job = nil
@@ -161,7 +157,7 @@ func (b *browser) readWork(w *backlog.Work, to *Listed) error {
 	if w.Key != b.Key {
 		return b.readOther(names.Queue{Topic: w.StoredTopic(), ID: w.ID}, w.Offset, w.Original, to)
 	}
-	if err := b.readAt(w.QueueKey, w.Offset, &to.Stored); err != nil {
+	if err := b.ReadAt(w.QueueKey, w.Offset, &to.Stored); err != nil {
 		return err
 	}
 	if w.From != pops.FromTopic {
@@ -173,7 +169,7 @@ func (b *browser) readWork(w *backlog.Work, to *Listed) error {
 		return nil
 	}
 	to.Attempts += int(j.Tries)
-	to.lastError = cmp.Or(j.LastError, to.lastError)
+	to.LastError = cmp.Or(j.LastError, to.LastError)
 	if b.standing != Unread {
 		to.Due = j.Deadline
 	}
@@ -182,9 +178,9 @@ func (b *browser) readWork(w *backlog.Work, to *Listed) error {
 
 // readOther reads a dead letter, or the retry of a pull consumer.
 func (b *browser) readOther(q names.Queue, at int64, o backlog.Original, to *Listed) error {
-	src := b.source()
+	src := b.Source()
 	defer src.Release()
-	read, err := b.readCopy(src, q, at, o)
+	read, err := b.ReadCopy(src, q, at, o)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package jobs
+package board
 
 import "maps"
 
@@ -11,16 +11,16 @@ type fifo[T any] struct {
 	head  int
 }
 
-func (f *fifo[T]) len() int { return len(f.items) - f.head }
+func (f *fifo[T]) Len() int { return len(f.items) - f.head }
 
-func (f *fifo[T]) push(item T) { f.items = append(f.items, item) }
+func (f *fifo[T]) Push(item T) { f.items = append(f.items, item) }
 
-func (f *fifo[T]) first() T { return f.items[f.head] }
+func (f *fifo[T]) First() T { return f.items[f.head] }
 
-func (f *fifo[T]) pop() T {
+func (f *fifo[T]) Pop() T {
 	item := f.items[f.head]
 	f.head++
-	if f.head >= f.len() { // each item has then paid for moving one other
+	if f.head >= f.Len() { // each item has then paid for moving one other
 		n := copy(f.items, f.items[f.head:])
 		clear(f.items[n:])
 		f.items, f.head = clipped(f.items[:n]), 0
@@ -46,7 +46,7 @@ func shrunk[K comparable, V any](m map[K]V, most *int) map[K]V {
 }
 
 // jobHeap is a heap of jobs, each of which knows its index. O says which job comes first.
-type jobHeap[O interface{ less(a, b *job) bool }] []*job
+type jobHeap[O interface{ less(a, b *Job) bool }] []*Job
 
 func (h jobHeap[O]) Len() int { return len(h) }
 
@@ -61,7 +61,7 @@ func (h jobHeap[O]) Swap(a, b int) {
 }
 
 func (h *jobHeap[O]) Push(x any) {
-	j := x.(*job)
+	j := x.(*Job)
 	j.index, *h = int32(len(*h)), append(*h, j)
 }
 

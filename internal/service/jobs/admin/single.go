@@ -1,0 +1,167 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// This file changes one job, which its id names. Each change is one batch, during which the group stands still.
+
+// whereabouts is all that a group has of one job. That is one record, unless a rewind has repeated the message.
+type whereabouts struct {
+	jobs    []*board.Job
+	unread  []board.Position // in the topic, or retry copies
+	pulled  []backlog.Work   // retries that the group's pull consumers have left
+	letters []backlog.Copy
+}
+
+// Cancel ends a job in any state.
+func Cancel(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
+	return q.ChangeJob(ctx, id, func(j *jobs.Joint, e *jobs.Edit) error {
+		w, err := find(ctx, j, e.Group, id)
+		if err != nil {
+			return err
+		}
+		j.Use = reserve.Removal
+		for _, open := range w.jobs {
+			if err := cancelJob(e, open); err != nil {
+				return err
+			}
+		}
+		for _, at := range w.unread {
+			e.CancelUnread(e.Group.ByKey[at.QueueKey], at.Offset)
+		}
+		for _, retry := range w.pulled {
+			j.EndCopy(retry.Place)
+		}
+		for _, letter := range w.letters {
+			endLetters(e, pops.MarkLetterCancelled, letter.At)
+		}
+		return nil
+	})
+}
+
+// cancelJob finishes a job in the log. If a worker has it, its key stays taken until the worker answers or its time is over.
+func cancelJob(e *jobs.Edit, j *board.Job) error {
+	g, now := e.Group, e.Group.Store.Now()
+	isWithWorker, deadline := j.IsWithWorker(now), g.JobOf(j).Deadline
+	if isWithWorker && g.Order != board.Unordered {
+		if err := g.JoinLine(j); err != nil {
+			return err
+		}
+	}
+	e.Leave(j)
+	e.MarkCancelled(j.Queue, j.Offset, 1)
+	e.Claim(j, func() {
+		j.InterruptHandler(jobs.ErrCancelled)
+		if isWithWorker && j.Line != nil {
+			g.Cancel(j, deadline)
+		} else {
+			g.Finish(j)
+		}
+	})
+	return nil
+}
+
+// ErrNotWaiting is documented in package workqueue.
+var ErrNotWaiting = errors.New("the job waits for no retry")
+
+// RetryNow ends the wait of a job for its retry. Without such a wait, it redrives the job's oldest dead letter.
+func RetryNow(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
+	return q.ChangeJob(ctx, id, func(j *jobs.Joint, e *jobs.Edit) error {
+		w, err := find(ctx, j, e.Group, id)
+		if err != nil {
+			return err
+		}
+		isRetrying := slices.ContainsFunc(w.unread, func(at board.Position) bool { return at.From != pops.FromTopic })
+		refusal := fmt.Errorf("%w: it is unread", ErrNotWaiting)
+		for _, open := range w.jobs {
+			stage := backlog.StageOf(open.Queue.QueueKey, new(e.Group.JobOf(open)), j.View.Now)
+			if stage == backlog.InFlight {
+				refusal = fmt.Errorf("%w: it is running", ErrNotWaiting)
+			}
+			isRetrying = isRetrying || stage == backlog.Failed
+			if open.State == board.Delayed && open.Deadline > j.View.Now {
+				e.Delay(open, open.Until(j.View.Now))
+			}
+		}
+		switch {
+		case isRetrying || len(w.pulled) > 0:
+			return j.CopyRetries(ctx, e.Group.Key, w.pulled)
+		case len(w.letters) == 0:
+			return refusal
+		}
+		j.Use = reserve.None
+		if err := redriveLetter(j, e, w.letters[0]); err != nil {
+			return err
+		}
+		endLetters(e, pops.MarkLetterRedriven, w.letters[0].At)
+		return nil
+	})
+}
+
+// find returns the whereabouts of a job, or an error if it has none.
+func find(ctx context.Context, j *jobs.Joint, g *jobs.Group, id backlog.ID) (*whereabouts, error) {
+	places, err := g.CopiesOf(id)
+	if err != nil {
+		return nil, err
+	}
+	if at, ok := originalOf(g, id); ok {
+		places = append(places, at)
+	}
+	w := new(whereabouts)
+	for _, at := range places {
+		if open := g.ByKey[at.QueueKey].Jobs[at.Offset]; open != nil {
+			w.jobs = append(w.jobs, open)
+		} else {
+			w.unread = append(w.unread, at)
+		}
+	}
+	if err := findOthers(ctx, j, g, id, w); err != nil {
+		return nil, err
+	}
+	if len(places)+len(w.pulled)+len(w.letters) == 0 {
+		return nil, fmt.Errorf("%w: the job is unknown or finished", reader.ErrNotFound)
+	}
+	return w, nil
+}
+
+// originalOf returns the place of a message in the topic, if the group has yet to finish it there.
+func originalOf(g *jobs.Group, id backlog.ID) (_ board.Position, ok bool) {
+	q := g.Store.Reader().Queue(g.Topic, id.QueueID)
+	first, end := g.Store.Visible(q)
+	if id.Offset < first || id.Offset >= end {
+		return board.Position{}, false
+	}
+	if u, err := q.Get(id.Offset); err == nil && u.IsFiller() {
+		return board.Position{}, false
+	}
+	gq := g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: id.QueueID})
+	return board.Position{QueueKey: gq.QueueKey, Offset: id.Offset}, gq.IsUnfinished(id.Offset)
+}
+
+// findOthers adds the records of a job that lie in no queue of its group.
+func findOthers(ctx context.Context, j *jobs.Joint, g *jobs.Group, id backlog.ID, to *whereabouts) error {
+	for _, part := range j.Groups {
+		if part != g {
+			part.Describe(j.View.Jobs)
+		}
+	}
+	retries := g.RetryQueues()[0]
+	j.View.Jobs.Queues[g.Queue(retries.From, retries.ID)] = &pops.GroupQueue{Resets: retries.Resets}
+	letters, err1 := j.View.DeadLettersOf(ctx, g.Key, id)
+	scheduled, err2 := j.View.Scheduled(ctx, g.Key)
+	sentBack, err3 := j.View.SentBack(ctx, g.Key)
+	to.letters = letters
+	to.pulled = slices.DeleteFunc(append(scheduled, sentBack...), func(w backlog.Work) bool { return w.Original.ID() != id })
+	return errors.Join(err1, err2, err3)
+}

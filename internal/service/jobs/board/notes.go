@@ -1,0 +1,68 @@
+package board
+
+import "github.com/rocketstore/rocketstore/internal/state/pops"
+
+// Few jobs have an error, a former place or a renewal. So the board keeps those in maps, which leaves a job small.
+
+// Position is the place of a message in a group's queues.
+type Position struct {
+	pops.QueueKey
+	Offset int64
+}
+
+// RememberPlace lets the receipts of a job find it after it has left its present record.
+func (b *Board) RememberPlace(j *Job) {
+	if !Leased.Has(j.State) || j.Issued < 0 {
+		return
+	}
+	if b.Parked == nil {
+		b.Parked, b.former = map[Position]*Job{}, map[*Job][]Position{}
+	}
+	at := Position{j.Queue.QueueKey, j.Offset}
+	b.Parked[at], b.former[j] = j, append(b.former[j], at)
+}
+
+// forgetJob drops the former places and the error of a job that has ended.
+func (b *Board) forgetJob(j *Job) {
+	for _, at := range b.former[j] {
+		delete(b.Parked, at)
+	}
+	delete(b.former, j)
+	if len(b.former) == 0 {
+		b.Parked, b.former = nil, nil
+	}
+	delete(b.LastErrors, j)
+	if len(b.LastErrors) == 0 {
+		b.LastErrors = nil
+	}
+}
+
+// SetLastError keeps the text of a job's failure, unless that is empty.
+func (b *Board) SetLastError(j *Job, text string) {
+	if text == "" {
+		return
+	}
+	if b.LastErrors == nil {
+		b.LastErrors = map[*Job]string{}
+	}
+	b.LastErrors[j] = text
+}
+
+// KeepRenewed has a job's deadline moved while its holder lives. That exists only in memory.
+func (b *Board) KeepRenewed(j *Job) {
+	if b.Renewed == nil {
+		b.Renewed = map[*Job]struct{}{}
+	}
+	b.Renewed[j] = struct{}{}
+}
+
+// EndRenewal undoes KeepRenewed.
+func (b *Board) EndRenewal(j *Job) {
+	if j.IsRenewed() {
+		j.Taker = &Taker{AttemptID: j.Taker.AttemptID}
+	}
+	delete(b.Renewed, j)
+	if len(b.Renewed) == 0 {
+		b.Renewed = nil
+	}
+}
