@@ -6,12 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
 func TestATopicWithoutAFolderIsNotCreated(t *testing.T) {
 	o := small("5.3")
-	o.Store.FS = memfs.WithRules(memfs.New(), memfs.Rules{IgnoreCase: true, WindowsNames: true})
+	o.Store.FS = faultfs.WithRules(memfs.New(), faultfs.Rules{IgnoreCase: true, WindowsNames: true})
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.expect(remoting.Success, creation("Orders", ""))

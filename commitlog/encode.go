@@ -50,7 +50,7 @@ func AppendMessage(b []byte, m *message.Message, d *dialect.Dialect, maxMessageS
 }
 
 // AppendMessageAt is [AppendMessage] for a message that the store at host has accepted. The record gets that store host. A
-// message without a born host or born time gets host or [BornWhenStored]. Only the format limits the size.
+// message without a born host or born time gets host or its store time. Only the format limits the size.
 func AppendMessageAt(b []byte, m *message.Message, d *dialect.Dialect, host *message.Host) ([]byte, error) {
 	r := acceptedAt(m, host)
 	if err := r.complete(d, math.MaxInt32); err != nil {
@@ -65,7 +65,7 @@ func acceptedAt(m *message.Message, host *message.Host) draft {
 	if born.IsZero() {
 		born = host
 	}
-	return draft{m: m, born: born, store: host, bornTime: cmp.Or(m.BornTimestamp, BornWhenStored)}
+	return draft{m: m, born: born, store: host, bornTime: cmp.Or(m.BornTimestamp, bornWhenStored)}
 }
 
 // complete checks the limits and sets the fields that follow from the message and its hosts.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
@@ -90,8 +91,12 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 	if l.stagesWrites {
 		opts.Write = mappedfile.Staged
 	}
-	q, err := mappedfile.Open(fsys, opts.Dir, &mappedfile.Options{
-		SegmentSize: opts.SegmentSize, ReadOnly: opts.ReadOnly, Reserve: opts.Reserve,
+	reserve := mappedfile.ReserveGrowing
+	if opts.Sparse {
+		reserve = mappedfile.ReserveStep
+	}
+	q, err := mappedfile.Open(fsys, layout.CommitLog, &mappedfile.Options{
+		SegmentSize: opts.SegmentSize, ReadOnly: opts.ReadOnly, Reserve: reserve,
 		Ahead: !opts.NoAhead, Populate: opts.Populate, ZeroAhead: opts.ZeroAhead,
 		Mode: opts.Write, Committed: l.signalCommit, Budget: opts.Budget, Logger: opts.Logger,
 		// Write size and magic last, because 3.1.4's recovery would accept a record whose end is missing.
@@ -199,27 +204,21 @@ func (l *Log) startAt(offset int64) error {
 // Append writes the records in run, encoded by [AppendMessage], to one segment: all of them or none. Under [SyncGroup]
 // with wait set, it returns once they are durable.
 //
-// Append modifies run. It fills in physical offsets, store times, [BornWhenStored] and a CRC reserved by
+// Append modifies run. It fills in physical offsets, store times, a born time that [AppendMessageAt] left open, and a CRC reserved by
 // [ReservePropertyCRC]. It also assigns queue offsets, unless seq is nil.
 //
 // A [LimitError] means that run is too large for a segment. On a full disk the error matches syscall.ENOSPC, nothing is
 // written, and a later append may succeed. After [ErrSyncTimeout], the records are stored; see [Log.Wait]. After a
 // failed sync, every append returns that sync's error.
 func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (res Result, err error) {
-	err = l.AppendInto(ctx, run, seq, wait, &res)
-	return res, err
-}
-
-// AppendInto is [Log.Append] without the cost of copying the result.
-func (l *Log) AppendInto(ctx context.Context, run []byte, seq Sequence, wait bool, res *Result) error {
-	if err := l.AppendRun(run, seq, wait, res); err != nil || !wait {
-		return err
+	if err := l.AppendRun(run, seq, wait, &res); err != nil || !wait {
+		return res, err
 	}
-	return l.Wait(ctx, res.PhysicalOffset+int64(res.Size))
+	return res, l.Wait(ctx, res.PhysicalOffset+int64(res.Size))
 }
 
-// AppendRun is [Log.AppendInto] that never waits for a sync. With hold, the records are [Log.Held] until one has covered them,
-// and the caller goes on with [Log.Wait] or [Log.StartSync].
+// AppendRun is [Log.Append] that never waits for a sync, and spares the copy of the result. With hold, the records are
+// [Log.Held] until a sync has covered them, and the caller goes on with [Log.Wait] or [Log.StartSync].
 func (l *Log) AppendRun(run []byte, seq Sequence, hold bool, res *Result) error {
 	var err error
 	l.appendMu.Lock()
@@ -345,9 +344,9 @@ func (l *Log) Seal() int64 {
 	return l.queue.Written()
 }
 
-// BornWhenStored is a BornTimestamp that [Log.Append] replaces with the store time. It saves a clock read, which costs as
+// bornWhenStored is a BornTimestamp that [Log.Append] replaces with the store time. It saves a clock read, which costs as
 // much as copying a small record.
-const BornWhenStored = math.MinInt64
+const bornWhenStored = math.MinInt64
 
 // stamp fills in offsets and times and returns the number of records in run. A negative queueOffset leaves the queue
 // offsets unchanged.
@@ -360,7 +359,7 @@ func stamp(run []byte, offset, storeTime, queueOffset int64) int {
 		}
 		binary.BigEndian.PutUint64(r[posPhysicalOffset:], uint64(offset+int64(at)))
 		binary.BigEndian.PutUint64(r[storeTimePosition(r):], uint64(storeTime))
-		if born := r[posBornTimestamp:]; int64(binary.BigEndian.Uint64(born)) == BornWhenStored {
+		if born := r[posBornTimestamp:]; int64(binary.BigEndian.Uint64(born)) == bornWhenStored {
 			binary.BigEndian.PutUint64(born, uint64(storeTime))
 		}
 		size := int(binary.BigEndian.Uint32(r))

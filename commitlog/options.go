@@ -1,12 +1,12 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"math"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -38,8 +38,6 @@ const NoTimeout time.Duration = math.MaxInt64
 
 // Options configure a [Log]. The zero value, and nil, mean the defaults below.
 type Options struct {
-	// Dir is the log's directory in the store. Default "commitlog".
-	Dir string
 	// SegmentSize is the length in bytes of every segment file, at least 4096. It is part of the store's shape: all
 	// files of one directory share it. Default 1 GiB. Java: mapedFileSizeCommitLog.
 	SegmentSize int64
@@ -58,18 +56,14 @@ type Options struct {
 	// Write selects how bytes reach the file. Default mappedfile.Mapped. With mappedfile.Pwrite and SyncGroup, waiting
 	// appends share one write just before their sync and become readable then.
 	Write mappedfile.WriteMode
-	// Reserve selects how disk blocks are reserved. Default mappedfile.ReserveGrowing.
-	Reserve mappedfile.Reserve
 	// Populate is the number of bytes past the end that are faulted in ahead of time. Default 0: none.
 	Populate int64
 	// ZeroAhead is the number of bytes past the end that are zeroed ahead of time. Default 0: none.
 	ZeroAhead int64
-	// Sparse reserves blocks only just before they are written. It overrides Reserve.
+	// Sparse reserves blocks only just before they are written. Default: as mappedfile.ReserveGrowing does.
 	Sparse bool
 	// NoAhead disables creating the next segment in the background.
 	NoAhead bool
-	// TrustCRC skips the body's CRC check on reads.
-	TrustCRC bool
 	// Now is the store's clock, milliseconds since 1970 UTC. Default: the system's.
 	Now func() int64
 	// Budget limits mapped segments; it may be shared with other structures. Default: no limit.
@@ -86,30 +80,11 @@ func (o *Options) withDefaults() (Options, error) {
 	if o != nil {
 		c = *o
 	}
-	if c.Dir == "" {
-		c.Dir = layout.CommitLog
-	}
-	if c.SegmentSize == 0 {
-		c.SegmentSize = 1 << 30
-	}
-	if c.FlushEvery == 0 {
-		c.FlushEvery = 500 * time.Millisecond
-	}
-	if c.FlushPages == 0 {
-		c.FlushPages = 4
-	}
-	if c.FlushThorough == 0 {
-		c.FlushThorough = 10 * time.Second
-	}
-	if c.SyncTimeout == 0 {
-		c.SyncTimeout = 5 * time.Second
-	}
-	if c.Reserve == mappedfile.ReserveStep {
-		c.Reserve = mappedfile.ReserveGrowing
-	}
-	if c.Sparse {
-		c.Reserve = mappedfile.ReserveStep
-	}
+	c.SegmentSize = cmp.Or(c.SegmentSize, 1<<30)
+	c.FlushEvery = cmp.Or(c.FlushEvery, 500*time.Millisecond)
+	c.FlushPages = cmp.Or(c.FlushPages, 4)
+	c.FlushThorough = cmp.Or(c.FlushThorough, 10*time.Second)
+	c.SyncTimeout = cmp.Or(c.SyncTimeout, 5*time.Second)
 	if c.Now == nil {
 		c.Now = new(clock).now // guarded by appendMu
 	}

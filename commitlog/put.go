@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Put is [AppendMessageAt] followed by [Log.AppendInto]. Where pages are prepared, it encodes the record in the log itself
+// Put is [AppendMessageAt] followed by [Log.Append]. Where pages are prepared, it encodes the record in the log itself
 // and saves a copy. Elsewhere it encodes under the append lock, into a buffer that the log keeps, so it suits short messages.
 func (l *Log) Put(ctx context.Context, m *message.Message, d *dialect.Dialect, host *message.Host, seq Sequence, wait bool, res *Result) error {
 	r := acceptedAt(m, host)
@@ -37,7 +37,7 @@ func (l *Log) put(d *draft, seq Sequence) error {
 		return err
 	}
 	d.storeTime, d.physicalOffset = l.opts.Now(), l.queue.Written()
-	if d.bornTime == BornWhenStored {
+	if d.bornTime == bornWhenStored {
 		d.bornTime = d.storeTime
 	}
 	if seq != nil {

@@ -121,7 +121,7 @@ const pagesAhead = 8
 // verifyMany decodes records up to the first invalid one and counts them in good. It prefetches, because the records of
 // one queue are usually some KiB apart.
 func (l *Log) verifyMany(places []Place, trust Trust, records []Record, views []mappedfile.View, good *int) {
-	check := trust == TrustNothing && !l.opts.TrustCRC
+	check := trust == TrustNothing
 	var loaded byte
 	for _, v := range views[:min(pagesAhead, len(views))] {
 		loaded |= first(v.Bytes())
@@ -174,7 +174,7 @@ func fetch(b []byte, size int32, body bool) int {
 func (l *Log) decode(v mappedfile.View, offset int64) (r Record, err error) {
 	err = mappedfile.Guard(v.File(), func() error {
 		load(v, 0)
-		return l.verify(&r, v.Bytes(), offset, !l.opts.TrustCRC)
+		return l.verify(&r, v.Bytes(), offset, true)
 	})
 	if err != nil {
 		return Record{}, l.readError(v, offset, err)
@@ -412,9 +412,8 @@ func (r *Reader) fill() (bool, error) {
 	r.end = r.at + int64(len(b))
 	segment := r.at - r.at%r.log.opts.SegmentSize
 	r.scan.reset(v.File(), segment, r.at-segment, b)
-	trustsAll := r.TrustCRC || r.log.opts.TrustCRC
 	trustsAsOwn := r.TrustOwn && !r.log.foreign.Load()
-	r.scan.CheckCRC = !trustsAll && !trustsAsOwn
+	r.scan.CheckCRC = !r.TrustCRC && !trustsAsOwn
 	return true, nil
 }
 

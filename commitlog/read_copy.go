@@ -24,20 +24,13 @@ func (l *Log) ReadCopy(offset int64) (r Record, own mappedfile.View, err error) 
 		}
 		own = v.Copy(int(r.Size))
 		r.moveTo(own.Bytes())
-		return l.verifyDecoded(&r, own.Bytes(), offset, !l.opts.TrustCRC, l.checkBody(&r))
+		return l.verifyDecoded(&r, own.Bytes(), offset, true, r.CheckBody())
 	})
 	if err != nil {
 		own.Release()
 		return Record{}, mappedfile.View{}, l.readError(v, offset, err)
 	}
 	return r, own, nil
-}
-
-func (l *Log) checkBody(r *Record) error {
-	if l.opts.TrustCRC {
-		return nil
-	}
-	return r.CheckBody()
 }
 
 // moveTo points the slices of r into a copy of its stored bytes.

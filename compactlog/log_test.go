@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -432,7 +433,7 @@ func TestOffsetAtFindsARecordBeforeOlderOnes(t *testing.T) {
 }
 
 func TestAFileThatAReaderPinsOnlyPostponesARound(t *testing.T) {
-	fsys := memfs.WithRules(memfs.New(), memfs.Rules{PinOpenFiles: true})
+	fsys := faultfs.WithRules(memfs.New(), faultfs.Rules{PinOpenFiles: true})
 	l := filled(t, fsys, 4)
 	require.NoError(t, l.Seal())
 	reader, err := fsys.OpenFile(l.Files()[0].Log, os.O_RDONLY, 0)

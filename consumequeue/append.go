@@ -15,8 +15,8 @@ const fillChunk = 3276
 //   - at the end of the queue, the unit is appended;
 //   - before the end, nothing happens if the same unit is there, so that records can be dispatched again. If another unit is there,
 //     the error is a [*MismatchError]; if no file holds the offset any more, [mappedfile.ErrOutOfRange];
-//   - after the end of a queue that has units, the units between become fillers and count as [Queue.HolesFilled]. If there would be
-//     more than Options.MaxHole of them, the error is [ErrHole];
+//   - after the end of a queue that has units, the units between become fillers. If there would be more than Options.MaxHole
+//     of them, the error is [ErrHole];
 //   - in a queue without units, at any offset: the first file is the one that holds index, the units before index in that file become
 //     fillers, and the queue's first offset is index.
 //
@@ -121,7 +121,7 @@ func (q *Queue) compare(index int64, want Unit) error {
 		return err
 	}
 	if have != want {
-		return &MismatchError{Topic: q.topic, ID: q.id, Index: index, Have: have, Want: want}
+		return &MismatchError{topic: q.topic, id: q.id, index: index, have: have, want: want}
 	}
 	return nil
 }
@@ -150,8 +150,6 @@ func (q *Queue) fillTo(index int64, filler Unit) error {
 	if err := q.fill(end, index, filler); err != nil {
 		return q.fail(index, err)
 	}
-	q.filled.Add(gap)
-	q.table.filled.Add(gap)
 	return nil
 }
 

@@ -2,7 +2,10 @@ package consumequeue_test
 
 import (
 	"errors"
+	"log/slog"
 	"math"
+	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -45,12 +48,13 @@ func TestFirstUnitInTheMiddleOfAFileIsPrecededByFillers(t *testing.T) {
 		{1 << 40, (1<<40 - 1) * 20, units(consumequeue.Filler(), nth(1<<40))},
 	} {
 		fsys := memfs.New()
-		table := openTable(t, fsys, nil)
+		var holes holeLog
+		table := openTable(t, fsys, &consumequeue.Options{SegmentSize: small, Logger: holes.logger()})
 		q := ensure(t, table, "T", 0)
 		require.NoError(t, q.Append(tt.index, nth(tt.index)))
 		first, end := q.Bounds()
 		require.Equal(t, [2]int64{tt.index, tt.index + 1}, [2]int64{first, end})
-		require.Zero(t, table.Stats().HolesFilled)
+		require.Empty(t, holes.filled())
 		require.Equal(t, []string{mappedfile.SegmentName(tt.name)}, names(t, fsys, "consumequeue/T/0"))
 		require.Equal(t, pad(tt.file, small), readFile(t, fsys, segmentName(tt.name)))
 		require.NoError(t, q.Append(tt.index+1, nth(tt.index+1)))
@@ -134,9 +138,8 @@ func TestAppendingAgainChangesNothing(t *testing.T) {
 	want := nth(2)
 	want.Size++
 	err := q.Append(2, want)
-	mismatch, ok := errors.AsType[*consumequeue.MismatchError](err)
+	_, ok := errors.AsType[*consumequeue.MismatchError](err)
 	require.True(t, ok)
-	require.Equal(t, &consumequeue.MismatchError{Topic: "T", Index: 2, Have: nth(2), Want: want}, mismatch)
 	require.EqualError(t, err, "queue T/0: unit 2 is offset 20, size 10, tags code -2; to be appended: offset 20, size 11, tags code -2")
 	require.Equal(t, before, readFile(t, fsys, segmentName(0)))
 
@@ -151,7 +154,7 @@ func TestAppendOutsideWhatThereIsIsRefused(t *testing.T) {
 	for _, index := range []int64{-1, 9, 4, math.MaxInt64, math.MaxInt64 / 20} {
 		err := q.Append(index, nth(index))
 		if mismatch, ok := errors.AsType[*consumequeue.MismatchError](err); ok {
-			require.True(t, mismatch.Have.IsFiller())
+			require.True(t, mismatch.Have().IsFiller())
 			continue
 		}
 		require.ErrorIs(t, err, mappedfile.ErrOutOfRange, "%d", index)
@@ -161,10 +164,21 @@ func TestAppendOutsideWhatThereIsIsRefused(t *testing.T) {
 	requireUnits(t, q, 10, 12)
 }
 
+// holeLog collects what a table logs.
+type holeLog struct{ text strings.Builder }
+
+func (h *holeLog) logger() *slog.Logger { return slog.New(slog.NewTextHandler(&h.text, nil)) }
+
+// filled returns the ranges of queue offsets that were skipped and filled.
+func (h *holeLog) filled() []string {
+	return regexp.MustCompile(`from=\d+ to=\d+`).FindAllString(h.text.String(), -1)
+}
+
 // Skipped offsets leave fillers, so that later units lie where their offsets say; Java puts them too early.
 func TestSkippedOffsetsAreFilled(t *testing.T) {
 	fsys := memfs.New()
-	table := openTable(t, fsys, &consumequeue.Options{SegmentSize: small, MaxHole: 10})
+	var holes holeLog
+	table := openTable(t, fsys, &consumequeue.Options{SegmentSize: small, MaxHole: 10, Logger: holes.logger()})
 	q := ensure(t, table, "T", 0)
 	appendRange(t, q, 0, 2)
 	require.NoError(t, q.Append(8, nth(8)))
@@ -174,14 +188,14 @@ func TestSkippedOffsetsAreFilled(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, u.IsFiller())
 	}
-	require.Equal(t, int64(6), q.HolesFilled())
-	require.Equal(t, consumequeue.Stats{Queues: 1, HolesFilled: 6}, table.Stats())
+	require.Equal(t, []string{"from=2 to=8"}, holes.filled())
+	require.Equal(t, 1, table.Len())
 
 	err := q.Append(20, nth(20))
 	require.ErrorIs(t, err, consumequeue.ErrHole)
 	require.ErrorContains(t, err, "queue T/0: unit 20, end 9")
 	requireUnits(t, q, 8, 9)
-	require.Equal(t, int64(6), q.HolesFilled())
+	require.Equal(t, []string{"from=2 to=8"}, holes.filled())
 	require.NoError(t, q.Append(19, nth(19)))
 }
 

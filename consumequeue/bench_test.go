@@ -137,7 +137,7 @@ func BenchmarkManyQueues(b *testing.B) {
 			b.Run("step=open", func(b *testing.B) {
 				for b.Loop() {
 					table := benchTable(b, dir, o(mappedfile.NewBudget(most)))
-					require.Equal(b, queues, table.Stats().Queues)
+					require.Equal(b, queues, table.Len())
 				}
 			})
 			b.Run("step=bounds", func(b *testing.B) {
@@ -149,8 +149,7 @@ func BenchmarkManyQueues(b *testing.B) {
 							b.Fatal(q.Dir(), end, u, err)
 						}
 					}
-					mapped, _ := budget.Stats()
-					require.LessOrEqual(b, mapped, most)
+					require.LessOrEqual(b, budget.Mapped(), most)
 				}
 			})
 			b.Run("step=load", func(b *testing.B) {

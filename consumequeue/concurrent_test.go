@@ -71,8 +71,7 @@ func TestReadersSeeWholeUnitsWhileOneAppends(t *testing.T) {
 		first, _ := q.Bounds()
 		require.Equal(t, int64(id), first)
 	}
-	mapped, _ := budget.Stats()
-	require.LessOrEqual(t, mapped, 4)
+	require.LessOrEqual(t, budget.Mapped(), 4)
 }
 
 // readAll reads what all queues have now.
@@ -111,21 +110,18 @@ func TestManyQueuesStayWithinTheBudget(t *testing.T) {
 	for round := range int64(2) {
 		budget := mappedfile.NewBudget(most)
 		table := openTable(t, fsys, &consumequeue.Options{SegmentSize: small, Budget: budget})
-		mapped, _ := budget.Stats()
-		require.Zero(t, mapped)
+		require.Zero(t, budget.Mapped())
 		for topic := range topics {
 			for id := range int32(perTopic) {
 				q := ensure(t, table, fmt.Sprintf("topic-%d", topic), id)
 				appendRange(t, q, round*3, round*3+3)
-				mapped, _ = budget.Stats()
-				require.LessOrEqual(t, mapped, most)
+				require.LessOrEqual(t, budget.Mapped(), most)
 			}
 		}
 		for q := range table.All() {
 			requireUnits(t, q, 0, round*3+3)
 		}
-		mapped, _ = budget.Stats()
-		require.LessOrEqual(t, mapped, most)
+		require.LessOrEqual(t, budget.Mapped(), most)
 		require.NoError(t, table.Sync(0))
 		require.NoError(t, table.Close())
 	}

@@ -52,7 +52,6 @@ func TestUnreadableFileIsAnErrorAndNotAnEmptyQueue(t *testing.T) {
 		"end":      second(q.FindEnd(false)),
 		"careful":  second(q.FindEnd(true)),
 		"min":      second(q.MinFor(0)),
-		"at":       second(q.OffsetAt(0, func(consumequeue.Unit) (int64, error) { return 0, nil })),
 		"delete":   second(q.DeleteBefore(0)),
 	} {
 		require.ErrorIs(t, err, syscall.EIO, what)

@@ -10,13 +10,13 @@ var ErrHole = errors.New("queue offset too far past the end of the queue")
 
 // MismatchError means that the queue already has another unit at the offset. Nothing was written.
 type MismatchError struct {
-	Topic      string
-	ID         int32
-	Index      int64 // queue offset
-	Have, Want Unit
+	topic      string
+	id         int32
+	index      int64 // queue offset
+	have, want Unit
 }
 
 func (e *MismatchError) Error() string {
 	return fmt.Sprintf("queue %s/%d: unit %d is offset %d, size %d, tags code %d; to be appended: offset %d, size %d, tags code %d",
-		e.Topic, e.ID, e.Index, e.Have.PhysicalOffset, e.Have.Size, e.Have.TagsCode, e.Want.PhysicalOffset, e.Want.Size, e.Want.TagsCode)
+		e.topic, e.id, e.index, e.have.PhysicalOffset, e.have.Size, e.have.TagsCode, e.want.PhysicalOffset, e.want.Size, e.want.TagsCode)
 }

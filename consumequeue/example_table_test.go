@@ -66,30 +66,3 @@ func ExampleQueue_Append() {
 	// true
 	// 1000 1001
 }
-
-func ExampleQueue_OffsetAt() {
-	table, err := consumequeue.OpenTable(memfs.New(), "consumequeue", nil)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer table.Close()
-	q, err := table.Ensure("orders", 0)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	for i := range int64(10) {
-		if err := q.Append(i, consumequeue.Unit{PhysicalOffset: i * 100, Size: 100}); err != nil {
-			fmt.Println(err)
-			return
-		}
-	}
-	// The store looks into the commit log; here the messages were stored a second apart.
-	stored := func(u consumequeue.Unit) (int64, error) { return 1_700_000_000_000 + u.PhysicalOffset*10, nil }
-	fmt.Println(q.OffsetAt(1_700_000_002_500, stored))
-	fmt.Println(q.OffsetAt(1_700_000_100_000, stored))
-	// Output:
-	// 3 <nil>
-	// 10 <nil>
-}

@@ -85,6 +85,3 @@ func IsExtAddress(tagsCode int64) bool { return tagsCode <= maxExtAddress }
 
 // ExtOffset returns the byte offset in the queue's extension files for an address.
 func ExtOffset(tagsCode int64) int64 { return tagsCode - math.MinInt64 }
-
-// ExtAddress returns the address for a byte offset in the queue's extension files.
-func ExtAddress(offset int64) int64 { return offset + math.MinInt64 }

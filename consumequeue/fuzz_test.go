@@ -94,7 +94,7 @@ func FuzzQueueFiles(f *testing.F) {
 		require.Equal(t, end-first, int64(n))
 		careful, err := q.FindEnd(true)
 		require.NoError(t, err)
-		_, err = q.OffsetAt(40, func(u consumequeue.Unit) (int64, error) { return u.PhysicalOffset, nil })
+		_, err = q.MinFor(40)
 		require.NoError(t, err)
 		require.NoError(t, q.SetMin(1000))
 		q.MaxPhysical()

@@ -151,7 +151,7 @@ func requireTableReads(t *testing.T, dir string, want *golden.Expected) {
 	t.Helper()
 	table := goldenTable(t, dir, want)
 	require.Empty(t, table.Notices())
-	require.Equal(t, len(want.Queues()), table.Stats().Queues)
+	require.Equal(t, len(want.Queues()), table.Len())
 	for _, w := range want.Queues() {
 		q := table.LookupBytes([]byte(w.Topic), w.QueueID)
 		require.NotNil(t, q, "%s/%d", w.Topic, w.QueueID)
@@ -193,7 +193,8 @@ func TestAppendingGivesJavasFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fsys := memfs.New()
-			table := openTable(t, fsys, &consumequeue.Options{SegmentSize: want.Config().QueueFileSize})
+			var holes holeLog
+			table := openTable(t, fsys, &consumequeue.Options{SegmentSize: want.Config().QueueFileSize, Logger: holes.logger()})
 			type placed struct {
 				golden.Unit
 				q *consumequeue.Queue
@@ -212,7 +213,7 @@ func TestAppendingGivesJavasFiles(t *testing.T) {
 					require.NoError(t, u.q.Append(u.Index, consumequeue.Unit{PhysicalOffset: u.PhysicalOffset, Size: u.Size, TagsCode: u.TagsCode}))
 				}
 			}
-			require.Zero(t, table.Stats().HolesFilled)
+			require.Empty(t, holes.filled())
 			compared := 0
 			for _, f := range want.Files() {
 				if !strings.HasPrefix(f.Path, "consumequeue/") {

@@ -145,11 +145,11 @@ func (m *modelQueue) check(t *rapid.T) {
 			require.Equal(t, m.max, found)
 		}
 	}
-	at := rapid.Int64Range(0, (m.max+1)*10).Draw(t, "time")
-	got, err := m.q.OffsetAt(at, func(u consumequeue.Unit) (int64, error) { return u.PhysicalOffset, nil })
+	at := rapid.Int64Range(0, (m.max+1)*10).Draw(t, "logMin")
+	got, err := m.q.MinFor(at)
 	require.NoError(t, err)
 	want := m.max
-	for i := m.max - 1; i >= m.min; i-- {
+	for i := m.max - 1; i >= m.start; i-- {
 		if u := m.units[i]; !u.IsFiller() && u.PhysicalOffset >= at {
 			want = i
 		}

@@ -1,6 +1,7 @@
 package consumequeue
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -47,13 +48,9 @@ func (o *Options) withDefaults() (Options, error) {
 	if opts.MaxHole < 0 {
 		errs = append(errs, fmt.Errorf("greatest hole of %d units is negative", opts.MaxHole))
 	}
-	if opts.SegmentSize == 0 {
-		opts.SegmentSize = DefaultSegmentSize
-	}
+	opts.SegmentSize = cmp.Or(opts.SegmentSize, DefaultSegmentSize)
 	opts.SegmentSize = (opts.SegmentSize + UnitSize - 1) / UnitSize * UnitSize
-	if opts.MaxHole == 0 {
-		opts.MaxHole = 1 << 20
-	}
+	opts.MaxHole = cmp.Or(opts.MaxHole, 1<<20)
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}

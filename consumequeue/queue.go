@@ -41,17 +41,16 @@ type Queue struct {
 	untidy atomic.Bool
 	grown  atomic.Bool // the queue is in the table's list of grown queues
 
-	filled    atomic.Int64 // units filled because their queue offsets were skipped
-	dirty     atomic.Bool  // the queue is in the table's list of queues to sync
-	files     bool         // there is a segment; only the appending goroutine uses this field
-	short     bool         // the last segment must be repaired first; only the appending goroutine uses this field
-	leftovers bool         // the last removal of files has failed
+	dirty     atomic.Bool // the queue is in the table's list of queues to sync
+	files     bool        // there is a segment; only the appending goroutine uses this field
+	short     bool        // the last segment must be repaired first; only the appending goroutine uses this field
+	leftovers bool        // the last removal of files has failed
 
 	patched atomic.Bool // units were set in place since the last sync
 
 	scratch [UnitSize]byte // for the appending goroutine: keeps the unit's bytes off the heap
 
-	_       [64]byte     // separates next from the fields above, because another processor writes it
+	_       [72]byte     // separates next from the fields above, because another processor writes it
 	next    atomic.Int64 // see NextOffset
 	shelved atomic.Bool  // see counter
 	_       [60]byte
@@ -72,9 +71,6 @@ func (q *Queue) Removed() bool { return q.removed.Load() }
 
 // Segments lists the queue's files.
 func (q *Queue) Segments() []mappedfile.SegmentInfo { return q.segs.Segments() }
-
-// HolesFilled returns how many units were filled since the queue was opened, because queue offsets were skipped.
-func (q *Queue) HolesFilled() int64 { return q.filled.Load() }
 
 // NextOffset returns the queue offset for the next message. It is ahead of the queue's end, because a message is written to
 // the log before it is queued. This package only stores the value for the code that assigns offsets; it starts at 0. The

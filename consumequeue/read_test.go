@@ -79,7 +79,7 @@ func TestReadStopsBeforeAGap(t *testing.T) {
 	require.NoError(t, q.SetMin(45))
 	first, _ = q.Bounds()
 	require.Equal(t, int64(10), first)
-	at, err := q.OffsetAt(35, func(u consumequeue.Unit) (int64, error) { return u.PhysicalOffset, nil })
+	at, err := q.MinFor(45)
 	require.NoError(t, err)
 	require.Equal(t, int64(10), at)
 }

@@ -135,7 +135,7 @@ func ScanBatch(file string, base int64, r io.ReaderAt, size int64) iter.Seq2[Bat
 
 // ExtEntry is a unit, or the end mark, that [ScanExt] found.
 type ExtEntry struct {
-	Offset int64 // byte in the queue's extension files; [ExtAddress] returns the tags code for it
+	Offset int64 // byte in the queue's extension files; [ExtOffset] finds it for a tags code
 	End    bool  // the mark (size -1) that the next unit is in the next file; ExtUnit is zero then
 	ExtUnit
 }

@@ -27,7 +27,7 @@ func (q *Queue) MinFor(logMin int64) (int64, error) {
 	if at, ok := q.minUnmapped(first, end, logMin); ok {
 		return at, nil
 	}
-	return q.search(first, end, func(u Unit) (bool, error) { return u.PhysicalOffset >= logMin, nil })
+	return q.search(first, end, logMin)
 }
 
 // minUnmapped is MinFor for the usual queue of a large store: one file that nobody has written since opening. Mapping it
@@ -62,60 +62,24 @@ func (q *Queue) SetMin(logMin int64) error {
 	return nil
 }
 
-// OffsetAt returns the queue offset of the first unit whose message was stored at or after t, in milliseconds, or the end
-// of the queue if there is none. storeTime finds the store time of a unit's message in the commit log. If the log no longer
-// has the message, storeTime returns an error that matches [mappedfile.ErrOutOfRange], and the unit counts as earlier. A
-// unit whose message is damaged ([mappedfile.ErrCorrupt]) is skipped. Any other error ends the search and is returned. Store
-// times must not decrease along the queue. Where they do, OffsetAt finds some unit that follows an earlier one.
-func (q *Queue) OffsetAt(t int64, storeTime func(Unit) (int64, error)) (int64, error) {
-	first, end := q.Bounds()
-	if err := q.load(); err != nil {
-		return 0, err
-	}
-	return q.search(first, end, func(u Unit) (bool, error) {
-		at, err := storeTime(u)
-		if errors.Is(err, mappedfile.ErrOutOfRange) {
-			return false, nil
-		}
-		return at >= t, err
-	})
-}
-
-// search returns the first offset in [lo, hi) whose unit satisfies reached, or hi. All later units must satisfy reached as well.
-// Fillers are skipped, and so are units for which reached returns an error that matches mappedfile.ErrCorrupt.
-func (q *Queue) search(lo, hi int64, reached func(Unit) (bool, error)) (int64, error) {
+// search returns the first offset in [lo, hi) whose record lies at or after logMin, or hi. Fillers are skipped.
+func (q *Queue) search(lo, hi, logMin int64) (int64, error) {
 	best := hi
 	for lo < hi {
 		mid := lo + (hi-lo)/2
-		at, ok, err := q.firstReadable(mid, hi, reached)
+		at, u, err := q.nextReal(mid, hi)
 		switch {
 		case err != nil:
 			return 0, err
 		case at == hi: // nothing to go by from mid on
 			hi = mid
-		case ok:
+		case u.PhysicalOffset >= logMin:
 			best, hi = at, mid
 		default:
 			lo = at + 1
 		}
 	}
 	return best, nil
-}
-
-// firstReadable returns the offset of the first unit in [from, end) that search does not skip, and the result of reached for it. If
-// there is none it returns end.
-func (q *Queue) firstReadable(from, end int64, reached func(Unit) (bool, error)) (int64, bool, error) {
-	for {
-		at, u, err := q.nextReal(from, end)
-		if err != nil || at == end {
-			return at, false, err
-		}
-		ok, err := reached(u)
-		if !errors.Is(err, mappedfile.ErrCorrupt) {
-			return at, ok, err
-		}
-		from = at + 1
-	}
 }
 
 // nextReal returns the first unit in [from, end) that is not a filler, or end if there is none. It skips missing files.

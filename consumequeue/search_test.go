@@ -1,16 +1,11 @@
 package consumequeue_test
 
 import (
-	"errors"
-	"fmt"
-	"io"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -90,78 +85,6 @@ func TestDeleteBeforeLooksBehindFillers(t *testing.T) {
 	gone, err = q.DeleteBefore(21)
 	require.NoError(t, err)
 	require.Equal(t, []string{segmentName(0), segmentName(100)}, gone, "a file of fillers goes with it")
-}
-
-// OffsetAt returns the first unit stored at or after the time, or the end.
-func TestOffsetAtFindsTheFirstUnitStoredThen(t *testing.T) {
-	q := ensure(t, openTable(t, memfs.New(), nil), "T", 0)
-	appendRange(t, q, 3, 20)
-	require.NoError(t, q.Append(27, nth(27)))
-	require.NoError(t, q.SetMin(0))
-	// Units 3 and 4 were stored at 1000, 5 and 6 at 1002, and so on; the last at 1024.
-	stored := func(u consumequeue.Unit) (int64, error) { return 1000 + (u.PhysicalOffset/10-3)/2*2, nil }
-	for _, tt := range []struct {
-		name    string
-		t, want int64
-	}{
-		{"long before the first", -1, 3},
-		{"before the first", 999, 3},
-		{"the first, of two", 1000, 3},
-		{"between", 1001, 5},
-		{"exactly, the first of two", 1002, 5},
-		{"the last before the gap", 1016, 19},
-		{"in the gap", 1017, 27},
-		{"the last", 1024, 27},
-		{"after the last", 1025, 28},
-	} {
-		got, err := q.OffsetAt(tt.t, stored)
-		require.NoError(t, err)
-		require.Equal(t, tt.want, got, tt.name)
-	}
-}
-
-// Messages that the log no longer has count as earlier; other errors are the caller's.
-func TestOffsetAtWithMessagesThatAreGone(t *testing.T) {
-	q := ensure(t, openTable(t, memfs.New(), nil), "T", 0)
-	appendRange(t, q, 0, 17)
-	stored := func(u consumequeue.Unit) (int64, error) {
-		if u.PhysicalOffset < 70 {
-			return 0, fmt.Errorf("gone: %w", mappedfile.ErrOutOfRange)
-		}
-		return u.PhysicalOffset, nil
-	}
-	for at, want := range map[int64]int64{-5: 7, 0: 7, 70: 7, 71: 8, 160: 16, 161: 17} {
-		got, err := q.OffsetAt(at, stored)
-		require.NoError(t, err)
-		require.Equal(t, want, got, "%d", at)
-	}
-	_, err := q.OffsetAt(5, func(consumequeue.Unit) (int64, error) { return 0, io.ErrUnexpectedEOF })
-	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
-	empty := ensure(t, openTable(t, memfs.New(), nil), "T", 0)
-	got, err := empty.OffsetAt(5, func(consumequeue.Unit) (int64, error) { return 0, errors.New("must not be asked") })
-	require.NoError(t, err)
-	require.Zero(t, got)
-}
-
-func TestOffsetAtPassesOverDamagedMessages(t *testing.T) {
-	q := ensure(t, openTable(t, memfs.New(), nil), "T", 0)
-	appendRange(t, q, 0, 17)
-	for _, damaged := range [][]int64{{8}, {0}, {16}, {0, 1, 2, 3, 4, 5, 6, 7, 8}, {8, 9, 10, 11, 12, 13, 14, 15, 16}} {
-		for at := range int64(17) {
-			got, err := q.OffsetAt(at*10, func(u consumequeue.Unit) (int64, error) {
-				if slices.Contains(damaged, u.PhysicalOffset/10) {
-					return 0, &mappedfile.CorruptError{Err: io.ErrUnexpectedEOF}
-				}
-				return u.PhysicalOffset, nil
-			})
-			require.NoError(t, err)
-			want := at
-			for slices.Contains(damaged, want) {
-				want++
-			}
-			require.Equal(t, want, got, "%v", damaged)
-		}
-	}
 }
 
 // FindEnd sees only the files.

@@ -1,6 +1,7 @@
 package consumequeue
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,16 +56,9 @@ type Table struct {
 	dirty   []*Queue // queues written since their last sync; guarded by dirtyMu
 	spare   []*Queue // guarded by syncMu
 
-	grown  grownQueues
-	filled atomic.Int64
-	added  atomic.Int64
-	steps  atomic.Int64 // see Activity
-}
-
-// Stats are counters of a [Table].
-type Stats struct {
-	Queues      int
-	HolesFilled int64 // units filled since the table was opened because queue offsets were skipped
+	grown grownQueues
+	added atomic.Int64
+	steps atomic.Int64 // see Activity
 }
 
 // OpenTable lists all queues in dir, usually "consumequeue", without opening their files. A missing dir is a table without
@@ -182,12 +176,7 @@ func inParallel(n int, f func(i int) error) error {
 		})
 	}
 	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(errs...)
 }
 
 // Load finds the end of each queue, several at a time. Without Load, that happens when a queue is first used, one queue
@@ -275,11 +264,11 @@ func (t *Table) Notices() []mappedfile.Notice {
 	return slices.Clone(t.notices)
 }
 
-// Stats returns the current counters.
-func (t *Table) Stats() Stats {
+// Len returns the number of queues that [Table.All] yields.
+func (t *Table) Len() int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return Stats{Queues: t.order.Len(), HolesFilled: t.filled.Load()}
+	return t.order.Len()
 }
 
 // Lookup returns a queue, or nil if there is none. It does not allocate.

@@ -55,7 +55,7 @@ func TestTableListsQueuesInOrder(t *testing.T) {
 		require.Empty(t, slices.Collect(table.QueuesBackward("c")))
 		require.Equal(t, "b/10", strings.TrimPrefix(table.LookupBytes([]byte("b"), 10).Dir(), root+"/"))
 		require.Same(t, table.Lookup("b", 10), ensure(t, table, "b", 10))
-		require.Equal(t, 7, table.Stats().Queues)
+		require.Equal(t, 7, table.Len())
 	}
 }
 

@@ -79,10 +79,10 @@ func (q *Queue) cutSegments(off int64) error {
 	return nil
 }
 
-// Repair corrects the lengths of files after a crash or an interrupted copy: it extends a short last file with zeros and
+// repair corrects the lengths of files after a crash or an interrupted copy: it extends a short last file with zeros and
 // removes an empty one. It returns what it changed. Append and TruncateAfter call it when necessary; [Table.Notices] lists
 // such files.
-func (q *Queue) Repair() ([]mappedfile.Notice, error) {
+func (q *Queue) repair() ([]mappedfile.Notice, error) {
 	if q.table.opts.ReadOnly {
 		return nil, fmt.Errorf("repair queue %s/%d: %w", q.topic, q.id, mappedfile.ErrReadOnly)
 	}
@@ -108,7 +108,7 @@ func (q *Queue) Repair() ([]mappedfile.Notice, error) {
 
 // repairAndLog repairs the files and logs the changes.
 func (q *Queue) repairAndLog() error {
-	notices, err := q.Repair()
+	notices, err := q.repair()
 	for _, n := range notices {
 		q.table.opts.Logger.Warn("repaired a queue", "file", n.File, "text", n.Text)
 	}

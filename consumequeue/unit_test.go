@@ -106,7 +106,6 @@ func TestExtAddressIsNoHash(t *testing.T) {
 	require.False(t, consumequeue.IsExtAddress(0))
 	var second uint64 = 0x800000000000001C
 	require.Equal(t, int64(28), consumequeue.ExtOffset(int64(second)))
-	require.Equal(t, int64(second), consumequeue.ExtAddress(28))
 }
 
 // The bytes are the examples of docs/reference/formats.md.

@@ -57,7 +57,7 @@ func run(t *testing.T, fsys mappedfile.FS, log []index.Keys, rng *rand.Rand) (la
 	t.Helper()
 	x, err := index.Open(fsys, "index", &index.Options{Slots: crashShape.Slots, Entries: crashShape.Entries})
 	require.NoError(t, err)
-	defer func() { require.NoError(t, x.Abandon()) }()
+	defer func() { require.NoError(t, x.Close()) }()
 	for _, k := range log {
 		err := x.Put(k)
 		if err == nil && rng.IntN(40) == 0 {
@@ -100,13 +100,10 @@ func recoverIndex(fsys mappedfile.FS, log []index.Keys, last saved, how kind) ([
 	if how != keepAll {
 		_, err = x.DropTail(keep)
 	}
-	from, dropped := x.DroppedFrom()
+	from := endOffset(x)
 	if proof != nil {
 		err = errors.Join(err, x.TakeUp(proof))
-		from, dropped = last.mark.Header.EndOffset, true
-	}
-	if !dropped {
-		from = x.EndOffset()
+		from = last.mark.Header.EndOffset
 	}
 	for _, k := range log {
 		if err == nil && k.PhysicalOffset >= from {

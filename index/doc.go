@@ -43,7 +43,7 @@
 //	}
 //
 // Everything put before a successful [Index.Sync] is durable. Nothing in a file shows whether it is torn. After an unclean
-// stop, only files that were full and synced by the checkpoint's index time are kept ([Index.DropAfterTime]); the rest is
+// stop, only files that were full and synced by the checkpoint's index time are kept ([Synced]); the rest is
 // rebuilt from the commit log.
 //
 // One goroutine may put while any number of goroutines query, list and sync.

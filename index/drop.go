@@ -8,20 +8,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 )
 
-// DropAfterTime removes the files that an unclean stop may have left torn. t is the checkpoint's index time in ms. It
-// removes the first file that ends after t, is not full or has a damaged header, and all later files. It also removes all
-// files after the first one that ends exactly at t, because that file's end became the index time ([Index.FullThrough]).
-// Files of length 0 go as well.
+// Synced returns how many of the oldest files are certainly complete after an unclean stop; [Index.DropTail] removes the others.
+// t is the checkpoint's index time in ms. The first file that ends after t, is not full or has a damaged header may be torn, and so
+// may all later files. That also holds for all files after the first one that ends exactly at t, because that file's end became the
+// index time ([Index.FullThrough]).
 //
 // Java decides by time alone. But a file that is not full was not synced for the checkpoint, a later file may have earlier
 // times if the clock was set back, and a file with a successor never gets new entries.
-//
-// [Index.DroppedFrom] returns the place from which the index must be rebuilt. DropAfterTime returns the paths of the
-// removed files, newest first; the removal is durable.
-func (x *Index) DropAfterTime(t int64) ([]string, error) { return x.DropTail(Synced(x.Files(), t)) }
-
-// Synced returns how many of the oldest files are certainly complete after an unclean stop, given a checkpoint with index
-// time t. [Index.DropAfterTime] keeps these files.
 func Synced(files []FileInfo, t int64) int {
 	for i, f := range files {
 		full := f.Damaged == nil && f.Header.IndexCount >= f.Entries
@@ -34,7 +27,10 @@ func Synced(files []FileInfo, t int64) int {
 	return len(files)
 }
 
-// DropTail removes all files except the oldest keep files. Otherwise it works like [Index.DropAfterTime].
+// DropTail removes all files except the oldest keep files. A file with a damaged header goes in any case, with all later ones, and
+// so do files of length 0. DropTail returns the paths of the removed files, newest first; the removal is durable.
+//
+// The index must then be rebuilt from the end offset of the last file that stayed.
 func (x *Index) DropTail(keep int) ([]string, error) {
 	n := -1
 	return x.dropTail(func(*file) bool { n++; return n >= keep })
@@ -42,24 +38,15 @@ func (x *Index) DropTail(keep int) ([]string, error) {
 
 // DropFrom removes the first file whose end offset is physicalOffset or more, or whose header is damaged, and all later
 // files. The log ends at physicalOffset, so these files point at records that are gone. Otherwise it works like
-// [Index.DropAfterTime].
+// [Index.DropTail].
 func (x *Index) DropFrom(physicalOffset int64) ([]string, error) {
 	return x.dropTail(func(f *file) bool { return f.header.EndOffset >= physicalOffset })
 }
 
 // RemoveAll removes every index file, newest first. It leaves unknown files alone. Otherwise it works like
-// [Index.DropAfterTime].
+// [Index.DropTail].
 func (x *Index) RemoveAll() ([]string, error) {
 	return x.dropTail(func(*file) bool { return true })
-}
-
-// DroppedFrom returns the offset from which the index must be rebuilt because of the files dropped since [Open]: the offset
-// of the last record in the last file that stayed, or the start of the first dropped file if none before it stayed (0 if
-// that file does not say). Ok is false if nothing was dropped.
-func (x *Index) DroppedFrom() (physicalOffset int64, ok bool) {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	return x.dropped.from, x.dropped.any
 }
 
 // dropTail removes the first file that is damaged or for which bad returns true, and all later files.
@@ -75,7 +62,6 @@ func (x *Index) dropTail(bad func(*file) bool) ([]string, error) {
 	if keep < 0 {
 		keep = len(x.files)
 	}
-	x.trackDropped(keep)
 	var names []string
 	for len(x.files) > keep {
 		f := x.files[len(x.files)-1]
@@ -105,32 +91,6 @@ func (x *Index) dropTail(bad func(*file) bool) ([]string, error) {
 		return names, nil
 	}
 	return names, x.syncDir()
-}
-
-// trackDropped records the range of the files from keep on.
-func (x *Index) trackDropped(keep int) {
-	if keep == len(x.files) {
-		return
-	}
-	from := int64(0)
-	if first := x.files[keep]; first.damaged == nil && first.header.Keys() > 0 {
-		from = first.header.BeginOffset
-	}
-	for _, f := range slices.Backward(x.files[:keep]) {
-		if f.damaged == nil {
-			from = f.header.EndOffset
-			break
-		}
-	}
-	for _, f := range x.files[keep:] {
-		if f.damaged == nil && f.header.Keys() > 0 {
-			from = min(from, f.header.BeginOffset)
-		}
-	}
-	if x.dropped.any {
-		from = min(from, x.dropped.from)
-	}
-	x.dropped = dropped{true, from}
 }
 
 // remove deletes one file and adds its name to names. A failure is final, because the file would be found again after newer

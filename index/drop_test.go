@@ -23,7 +23,7 @@ func filled(t *testing.T) (*memfs.FS, *index.Index) {
 	return fsys, x
 }
 
-func TestDropAfterTimeRemovesWhatMayBeTorn(t *testing.T) {
+func TestOnlySyncedFilesAreKept(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		time  int64
@@ -35,20 +35,17 @@ func TestDropAfterTimeRemovesWhatMayBeTorn(t *testing.T) {
 		{"the last one is not full, whatever its time", start + 99_000, 3, 600, []int64{600, 500, 400, 300, 200, 100}},
 		{"one millisecond too early", start + 4999, 2, 400, []int64{400, 300, 200, 100}},
 		{"between", start + 1500, 1, 200, []int64{200, 100}},
-		{"no checkpoint", 0, 0, 100, []int64{}},
+		{"no checkpoint", 0, 0, -1, []int64{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			fsys, x := filled(t)
 			all := names(t, fsys)
-			_, some := x.DroppedFrom()
-			require.False(t, some)
-			dropped, err := x.DropAfterTime(tt.time)
+			dropped, err := x.DropTail(index.Synced(x.Files(), tt.time))
 			require.NoError(t, err)
 			require.Len(t, names(t, fsys), tt.left)
 			require.Len(t, dropped, 4-tt.left)
 			require.Equal(t, "index/"+all[3], dropped[0]) // newest first: a crash leaves no gap
-			from, some := x.DroppedFrom()
-			require.True(t, some)
+			from := endOffset(x)
 			require.Equal(t, tt.from, from)
 			require.Equal(t, tt.found, offsets(t, x, "a"))
 			require.Equal(t, tt.left, fsys.Mappings())
@@ -71,11 +68,10 @@ func TestAClockThatWentBackLosesNoKey(t *testing.T) {
 	for i, at := range times {
 		put(t, x, int64(100*i+100), start+at, "a")
 	}
-	_, err := x.DropAfterTime(start + 9000)
+	_, err := x.DropTail(index.Synced(x.Files(), start+9000))
 	require.NoError(t, err)
 	require.Len(t, names(t, fsys), 1)
-	from, _ := x.DroppedFrom()
-	require.Equal(t, int64(200), from)
+	require.Equal(t, int64(200), endOffset(x))
 	for i, at := range times[1:] {
 		put(t, x, int64(100*i+200), start+at, "a")
 	}
@@ -89,32 +85,19 @@ func TestDropFromRemovesFilesThatReachBeyondTheLog(t *testing.T) {
 		left   int
 		from   int64
 		any    bool
-	}{{701, 4, 0, false}, {700, 3, 600, true}, {600, 2, 400, true}, {300, 1, 200, true}, {0, 0, 100, true}} {
+	}{{701, 4, 700, false}, {700, 3, 600, true}, {600, 2, 400, true}, {300, 1, 200, true}, {0, 0, -1, true}} {
 		fsys, x := filled(t)
-		_, err := x.DropFrom(tt.offset)
+		dropped, err := x.DropFrom(tt.offset)
 		require.NoError(t, err)
 		require.Len(t, names(t, fsys), tt.left)
-		from, some := x.DroppedFrom()
-		require.Equal(t, tt.any, some)
-		require.Equal(t, tt.from, from)
+		require.Equal(t, tt.any, len(dropped) > 0)
+		require.Equal(t, tt.from, endOffset(x))
 	}
-}
-
-func TestDroppedFromIsTheLowestOfAllDrops(t *testing.T) {
-	_, x := filled(t)
-	for _, offset := range []int64{700, 300, 600} {
-		_, err := x.DropFrom(offset)
-		require.NoError(t, err)
-		put(t, x, 650, start, "a b c")
-	}
-	from, some := x.DroppedFrom()
-	require.True(t, some)
-	require.Equal(t, int64(200), from)
 }
 
 // A header that is invalid says nothing of what was in the file.
 func TestDamagedFilesAreDropped(t *testing.T) {
-	for place, want := range map[int]int64{0: 0, 1: 200, 3: 600} {
+	for place, want := range map[int]int64{0: -1, 1: 200, 3: 600} {
 		fsys, x := filled(t)
 		require.NoError(t, x.Close())
 		b := content(t, fsys)[place]
@@ -123,9 +106,7 @@ func TestDamagedFilesAreDropped(t *testing.T) {
 		x = open(t, fsys, tiny, nil)
 		_, err := x.DropFrom(1 << 40)
 		require.NoError(t, err)
-		from, some := x.DroppedFrom()
-		require.True(t, some)
-		require.Equal(t, want, from)
+		require.Equal(t, want, endOffset(x))
 		require.Len(t, names(t, fsys), place)
 	}
 }
@@ -146,8 +127,6 @@ func TestDeleteBeforeRemovesFilesBelowTheLogsMinimum(t *testing.T) {
 			require.Equal(t, "index/"+all[0], deleted[0])
 		}
 		require.Equal(t, all[4-tt.left:], names(t, fsys))
-		_, some := x.DroppedFrom()
-		require.False(t, some)
 		require.Equal(t, tt.left, fsys.Mappings())
 	}
 }

@@ -85,7 +85,7 @@ func ExampleHeader_Check() {
 	// impossible index header: index count -1 in a file for 400 entries
 }
 
-func ExampleIndex_DropAfterTime() {
+func ExampleIndex_DropTail() {
 	x, err := index.Open(memfs.New(), "index", &index.Options{Slots: 3, Entries: 3})
 	if err != nil {
 		fmt.Println(err)
@@ -96,12 +96,12 @@ func ExampleIndex_DropAfterTime() {
 			fmt.Println(err)
 		}
 	}
-	dropped, err := x.DropAfterTime(1_700_000_000_001) // the checkpoint covers the first file
+	dropped, err := x.DropTail(index.Synced(x.Files(), 1_700_000_000_001)) // the checkpoint covers the first file
 	fmt.Println(dropped, err)
-	fmt.Println(x.DroppedFrom())
+	fmt.Println("rebuild from", x.Files()[0].Header.EndOffset)
 	fmt.Println(x.Close())
 	// Output:
 	// [index/20231114221320004 index/20231114221320002] <nil>
-	// 100 true
+	// rebuild from 100
 	// <nil>
 }

@@ -99,7 +99,7 @@ func FuzzIndex(f *testing.F) {
 			return
 		}
 		ends(t, x)
-		next := max(x.EndOffset(), x.Files()[0].Header.EndOffset, 0) + 1
+		next := max(endOffset(x), x.Files()[0].Header.EndOffset, 0) + 1
 		if next > 0 {
 			put(t, x, next, start, "b")
 			found, _ := answers(x, "b")
@@ -109,7 +109,7 @@ func FuzzIndex(f *testing.F) {
 		ends(t, x)
 		_, err = x.DropFrom(100)
 		require.NoError(t, err)
-		_, err = x.DropAfterTime(start)
+		_, err = x.DropTail(index.Synced(x.Files(), start))
 		require.NoError(t, err)
 		ends(t, x)
 		require.NoError(t, x.Close())

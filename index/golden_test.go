@@ -67,10 +67,10 @@ func isTheSameAfterReplay(t *testing.T, e *golden.Expected, store string, want [
 	d := lineOf(t, e)
 	fsys := folder(t, store)
 	x := open(t, fsys, shapeOf(e), d)
-	_, err := x.DropAfterTime(e.Checkpoint().IndexTimestamp)
+	dropped, err := x.DropTail(index.Synced(x.Files(), e.Checkpoint().IndexTimestamp))
 	require.NoError(t, err)
-	from, dropped := x.DroppedFrom()
-	require.True(t, dropped) // the newest file is not full
+	require.NotEmpty(t, dropped) // the newest file is not full
+	from := endOffset(x)
 	for _, r := range e.Records() {
 		if r.PhysicalOffset >= from {
 			require.NoError(t, x.Put(keysOf(r, d)))

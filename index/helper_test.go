@@ -172,3 +172,23 @@ func goldenFiles(tb testing.TB, store string) [][]byte {
 	}
 	return all
 }
+
+// endOffset returns the greatest physical offset for which a valid header has an entry, or -1.
+func endOffset(x *index.Index) int64 {
+	end := int64(-1)
+	for _, f := range x.Files() {
+		if f.Damaged == nil && f.Header.Keys() > 0 {
+			end = max(end, f.Header.EndOffset)
+		}
+	}
+	return end
+}
+
+// findings compares every file of the index with itself, and returns the contradictions.
+func findings(t *testing.T, fsys mappedfile.FS, x *index.Index) (found []error) {
+	t.Helper()
+	for _, f := range x.Files() {
+		found = slices.AppendSeq(found, dump(t, read(t, fsys, f.Name), f.Slots).Check())
+	}
+	return found
+}

@@ -3,7 +3,6 @@ package index
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"path"
 	"slices"
 	"sync"
@@ -37,13 +36,6 @@ type Index struct {
 	failed  error               // guarded by mu: the first failed sync or fault; nothing is written after it
 	closed  bool                // guarded by mu
 	adopted *adopted            // guarded by mu: see Adopt
-	dropped dropped             // guarded by mu
-}
-
-// dropped is the range from which the index must be rebuilt.
-type dropped struct {
-	any  bool
-	from int64 // physical offset
 }
 
 // Open opens the index files in dir; a missing directory is an empty index. It neither changes nor repairs anything. It
@@ -125,43 +117,6 @@ func (x *Index) Files() []FileInfo {
 	return infos
 }
 
-// EndOffset returns the greatest physical offset for which a valid header has an entry, or -1. All records before it are
-// indexed. The record at that offset may have only some of its keys in the index; putting it again adds the rest.
-func (x *Index) EndOffset() int64 {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	end := int64(-1)
-	for _, f := range x.files {
-		if f.damaged == nil && f.header.Keys() > 0 {
-			end = max(end, f.header.EndOffset)
-		}
-	}
-	return end
-}
-
-// Check compares every file with itself ([Dump.Check]) and yields the contradictions. Nothing may be put at the same time.
-func (x *Index) Check() iter.Seq[error] {
-	return func(yield func(error) bool) {
-		x.mu.RLock()
-		files := slices.Clone(x.files)
-		x.mu.RUnlock()
-		for _, f := range files {
-			d, err := ScanFile(f.path, f.h, f.shape.Size(), f.shape.Slots)
-			if err != nil {
-				if !yield(err) {
-					return
-				}
-				continue
-			}
-			for err := range d.Check() {
-				if !yield(err) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // writable returns the reason why nothing can be written: [mappedfile.ErrClosed], [mappedfile.ErrReadOnly], or an earlier
 // failure.
 func (x *Index) writable() error {
@@ -199,6 +154,3 @@ func (x *Index) Close() error {
 	}
 	return errors.Join(errs...)
 }
-
-// Abandon is Close for simulated crashes: it syncs and removes nothing.
-func (x *Index) Abandon() error { return x.Close() }

@@ -17,9 +17,9 @@ const (
 	nameDot    = 14 // position of the dot in the layout, which the name omits
 )
 
-// FileName returns the name of an index file that is created at t, milliseconds since 1970: yyyyMMddHHmmssSSS in UTC. (Java
+// fileName returns the name of an index file that is created at t, milliseconds since 1970: yyyyMMddHHmmssSSS in UTC. (Java
 // uses the local time.) Times outside the years 0 to 9999 become the nearest time that has a name.
-func FileName(t int64) string {
+func fileName(t int64) string {
 	first, last := time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(9999, 12, 31, 23, 59, 59, 999e6, time.UTC)
 	t = min(max(t, first.UnixMilli()), last.UnixMilli())
 	s := time.UnixMilli(t).UTC().Format(nameLayout)
@@ -42,12 +42,12 @@ func ParseFileName(name string) (int64, bool) {
 
 // nextName returns the name for a new file whose first message was stored at t. It is greater than every existing name.
 func nextName(t int64, newest string) (string, error) {
-	name := FileName(t)
+	name := fileName(t)
 	if name > newest {
 		return name, nil
 	}
 	was, ok := ParseFileName(newest)
-	if name = FileName(was + 1); !ok || name <= newest {
+	if name = fileName(was + 1); !ok || name <= newest {
 		return "", fmt.Errorf("no name for an index file comes after %q", newest)
 	}
 	return name, nil

@@ -1,7 +1,7 @@
 package index
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -32,18 +32,10 @@ func (o *Options) withDefaults() (Options, error) {
 	if o != nil {
 		r = *o
 	}
-	if r.Slots == 0 {
-		r.Slots = DefaultSlots
-	}
-	if r.Entries == 0 {
-		r.Entries = DefaultEntries
-	}
-	var errs []error
+	r.Slots = cmp.Or(r.Slots, DefaultSlots)
+	r.Entries = cmp.Or(r.Entries, DefaultEntries)
 	if err := (Shape{r.Slots, r.Entries}).check(); err != nil {
-		errs = append(errs, err)
-	}
-	if len(errs) > 0 {
-		return r, remedy.WrongOptions(fmt.Errorf("index options: %w", errors.Join(errs...)))
+		return r, remedy.WrongOptions(fmt.Errorf("index options: %w", err))
 	}
 	if r.Dialect == nil {
 		r.Dialect = dialect.V49()

@@ -265,10 +265,8 @@ func TestFullDiskIsAnErrorAndNothingIsLost(t *testing.T) {
 		put(t, x, offset, start+offset, "x y z")
 	}
 	require.Empty(t, fsys.Unreserved())
-	for err := range x.Check() {
-		require.NoError(t, err)
-	}
-	require.Equal(t, int64(49_999), x.EndOffset())
+	require.Empty(t, findings(t, fsys, x))
+	require.Equal(t, int64(49_999), endOffset(x))
 	for _, key := range []string{"x", "y", "z"} {
 		require.Len(t, offsets(t, x, key), 49_999)
 	}
@@ -364,14 +362,14 @@ func TestReadOnlyAndClosedIndexesRefuseToWrite(t *testing.T) {
 	x, err := index.Open(fsys, "index", &index.Options{Slots: 2, Entries: 3, ReadOnly: true})
 	require.NoError(t, err)
 	require.ErrorIs(t, x.Put(record(1, start, "a")), mappedfile.ErrReadOnly)
-	_, err = x.DropAfterTime(0)
+	_, err = x.DropTail(index.Synced(x.Files(), 0))
 	require.ErrorIs(t, err, mappedfile.ErrReadOnly)
 	_, err = x.DeleteBefore(1)
 	require.ErrorIs(t, err, mappedfile.ErrReadOnly)
 	require.NoError(t, x.Sync())
 	require.NoError(t, x.Close())
 	require.NoError(t, x.Close())
-	require.NoError(t, x.Abandon())
+	require.NoError(t, x.Close())
 	require.ErrorIs(t, x.Put(record(1, start, "a")), mappedfile.ErrClosed)
 	require.ErrorIs(t, x.Sync(), mappedfile.ErrClosed)
 	_, errs := answers(x, "a")
@@ -392,7 +390,7 @@ func TestFileWithoutEntriesIsCountedByTheLastLineOnly(t *testing.T) {
 		require.NoError(t, x.Sync())
 		require.Equal(t, index.Header{IndexCount: tt.want}, headers(t, fsys)[0])
 		require.Empty(t, fsys.Unreserved())
-		require.Equal(t, int64(-1), x.EndOffset())
+		require.Equal(t, int64(-1), endOffset(x))
 		require.NoError(t, x.Close())
 		x = open(t, fsys, tiny, tt.d)
 		put(t, x, 6, start, "a")

@@ -128,16 +128,9 @@ func TestDamagedChainsAreFindingsAndQueriesEnd(t *testing.T) {
 			require.Equal(t, tt.found, found)
 			require.Len(t, errs, 1)
 			requireCorrupt(t, errs[0], "index/20231114221320001", tt.offset, tt.want)
-			require.NotEmpty(t, findings(x))
+			require.NotEmpty(t, findings(t, fsys, x))
 		})
 	}
-}
-
-func findings(x *index.Index) (found []error) {
-	for err := range x.Check() {
-		found = append(found, err)
-	}
-	return found
 }
 
 func entry(s index.Shape, number, previous int32) func(*testing.T, mappedfile.FS, string) {
@@ -194,7 +187,7 @@ func TestDamagedHeaderIsAFindingAndTheFileIsReadOn(t *testing.T) {
 		require.Equal(t, []int64{9, 8, 7, 6, 5, 4, 3, 2, 1, 0}, found)
 		require.Len(t, errs, 1)
 		requireCorrupt(t, errs[0], "index/"+name, 0, tt.want)
-		require.Equal(t, int64(7), x.EndOffset())
+		require.Equal(t, int64(7), endOffset(x))
 		require.Error(t, x.Files()[1].Damaged)
 
 		put(t, x, 10, start, "b") // goes to a new file, which follows the one that is valid
@@ -274,7 +267,6 @@ func TestQueriesRunWhilePutsSyncsAndDeletionsGoOn(t *testing.T) {
 				t.Error(err)
 			}
 			x.Files()
-			x.EndOffset()
 			x.FullThrough()
 		}
 	})

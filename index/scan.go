@@ -13,11 +13,11 @@ import (
 // Dump reads an index file sequentially and never changes it. It maps nothing, so it also works on a running store or a
 // disk image.
 type Dump struct {
-	File   string // the name used in errors
 	Shape  Shape
 	Header Header // as stored, possibly invalid
 
-	r io.ReaderAt
+	file string // the name used in errors
+	r    io.ReaderAt
 }
 
 // SlotValue is one slot in use.
@@ -39,7 +39,7 @@ func ScanFile(file string, r io.ReaderAt, size int64, slots int32) (*Dump, error
 	if !ok {
 		return nil, &mappedfile.CorruptError{File: file, Err: fmt.Errorf("%w: %d bytes, %d slots", errSize, size, slots)}
 	}
-	d := &Dump{File: file, Shape: s, r: r}
+	d := &Dump{file: file, Shape: s, r: r}
 	var raw [HeaderSize]byte
 	if err := d.read(raw[:], 0); err != nil {
 		return nil, err
@@ -57,11 +57,11 @@ func (d *Dump) read(b []byte, off int64) error {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return d.corrupt(off, fmt.Errorf("%w: the file ends before %d", errShort, off+int64(len(b))))
 	}
-	return fmt.Errorf("%s: %w", d.File, err)
+	return fmt.Errorf("%s: %w", d.file, err)
 }
 
 func (d *Dump) corrupt(off int64, err error) error {
-	return &mappedfile.CorruptError{File: d.File, Offset: off, Err: err}
+	return &mappedfile.CorruptError{File: d.file, Offset: off, Err: err}
 }
 
 // dumpWindow is the number of bytes read at a time, a multiple of the slot and entry sizes.

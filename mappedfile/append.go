@@ -222,9 +222,7 @@ func (q *Queue) roll(start int64) (*segment, error) {
 		}
 	}
 	s := q.bg.claimSegment(start)
-	if s != nil {
-		q.madeAhead.Add(1)
-	} else {
+	if s == nil {
 		var err error
 		if s, err = q.createSegment(start, false); err != nil {
 			return nil, err
@@ -263,13 +261,8 @@ func (q *Queue) createSegment(start int64, durable bool) (*segment, error) {
 	if err != nil {
 		return nil, errors.Join(err, q.discard(s.name))
 	}
-	if q.opts.LockMemory {
-		if err := h.m.Advise(0, len(h.bytes), Pin); err != nil {
-			q.opts.Logger.Warn("locking a segment in memory", "file", s.name, "err", err)
-		}
-	}
 	h.release()
-	q.made.Add(1)
+	q.made.Store(true)
 	if !durable {
 		q.freshMu.Lock()
 		q.newDirs = q.newDirs || newDir

@@ -17,11 +17,11 @@ type Budget struct {
 // NewBudget returns a budget of maxMapped segments, at least 1.
 func NewBudget(maxMapped int) *Budget { return &Budget{own: pool{max: max(maxMapped, 1)}} }
 
-// Stats returns the number of mapped segments and their total length in bytes.
-func (b *Budget) Stats() (mapped int, bytes int64) {
+// Mapped returns the number of mapped segments.
+func (b *Budget) Mapped() int {
 	b.own.mu.Lock()
 	defer b.own.mu.Unlock()
-	return b.own.count, b.own.bytes
+	return b.own.count
 }
 
 // wouldEvict reports whether the queue's next mapping would end another.

@@ -5,10 +5,12 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -16,24 +18,23 @@ import (
 
 func TestBudgetUnmapsWhatWasNotUsedForLongest(t *testing.T) {
 	fsys, budget := memfs.New(), mappedfile.NewBudget(3)
-	q := open(t, fsys, "log", mappedfile.Options{SegmentSize: page, Budget: budget})
+	var maps atomic.Int64
+	q := open(t, faultfs.On(fsys, faultfs.Map, faultfs.Count(&maps)), "log", mappedfile.Options{SegmentSize: page, Budget: budget})
 	for i := range 10 {
 		put(t, q, strings.Repeat(string(rune('a'+i)), page))
 	}
 	require.NoError(t, q.Sync(0))
-	mapped, bytes := budget.Stats()
-	require.Equal(t, 3, mapped)
-	require.Equal(t, int64(3*page), bytes)
+	require.Equal(t, 3, budget.Mapped())
 	require.Equal(t, 3, fsys.Mappings())
 
 	text(t, q, 0, 1)
-	evicted := q.Stats().Evicted
+	before := maps.Load()
 	for i := range int64(100) { // the first is used all the time, so it stays
 		text(t, q, 0, 1)
 		text(t, q, i%9*page+page, 1)
 		text(t, q, 0, 1)
 	}
-	require.InDelta(t, 100, q.Stats().Evicted-evicted, 3, "one for each change of the other")
+	require.InDelta(t, 100, maps.Load()-before, 3, "one for each change of the other")
 	require.Equal(t, 3, fsys.Mappings())
 }
 
@@ -49,18 +50,14 @@ func TestBudgetLeavesSegmentsWithViewsAlone(t *testing.T) {
 		require.NoError(t, err)
 		views = append(views, v)
 	}
-	mapped, _ := budget.Stats()
-	require.Equal(t, 6, mapped, "more than the limit while views are out")
+	require.Equal(t, 6, budget.Mapped(), "more than the limit while views are out")
 	for i, v := range views {
 		require.Equal(t, strings.Repeat(string(rune('a'+i)), page), string(v.Bytes()))
 		v.Release()
 	}
-	mapped, _ = budget.Stats()
-	require.Equal(t, 2, mapped)
+	require.Equal(t, 2, budget.Mapped())
 	require.NoError(t, q.Close())
-	mapped, bytes := budget.Stats()
-	require.Zero(t, mapped)
-	require.Zero(t, bytes)
+	require.Zero(t, budget.Mapped())
 }
 
 // Eviction closes the file, and its dirty pages are still synced.

@@ -50,7 +50,6 @@ func TestMoreQueuesAreMappedThanFilesStayOpen(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, bytes.Repeat(page, 2), stored)
 	}
-	mapped, _ := budget.Stats()
-	require.Equal(t, 4, mapped)
+	require.Equal(t, 4, budget.Mapped())
 	require.Equal(t, 1, descriptorsBelow(t, dir))
 }

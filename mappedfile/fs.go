@@ -75,14 +75,11 @@ type Advice int
 // The hints, modelled on madvise(2).
 const (
 	Normal Advice = iota
-	Sequential
 	Random
 	WillNeed
 	DontNeed
 	// Populate faults the pages in for writing ahead of use (MADV_POPULATE_WRITE).
 	Populate
-	// Pin keeps the pages in memory (mlock) until the mapping ends.
-	Pin
 )
 
 // PageSize is the unit of RocketMQ's flush thresholds, regardless of the machine's page size.

@@ -39,7 +39,7 @@ func TestIOFSReadsAnyFileSystem(t *testing.T) {
 			m, err := f.Map(2, mappedfile.ReadOnly)
 			require.NoError(t, err)
 			require.Equal(t, "ab", string(m.Bytes()))
-			require.NoError(t, m.Advise(0, 2, mappedfile.Sequential))
+			require.NoError(t, m.Advise(0, 2, mappedfile.WillNeed))
 			for _, err := range []error{
 				m.SyncRange(0, 1), f.Sync(), f.Truncate(0), f.Allocate(0, 1),
 				second(f.WriteAt([]byte("x"), 0)), second(f.Map(2, mappedfile.ReadWrite)),

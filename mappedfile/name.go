@@ -16,11 +16,6 @@ func ParseSegmentName(name string) (int64, bool) {
 	if len(name) != NameLength {
 		return 0, false
 	}
-	for i := range len(name) {
-		if name[i] < '0' || name[i] > '9' {
-			return 0, false
-		}
-	}
-	off, err := strconv.ParseInt(name, 10, 64)
-	return off, err == nil
+	off, err := strconv.ParseUint(name, 10, 63) // it takes only digits
+	return int64(off), err == nil
 }

@@ -1,6 +1,7 @@
 package mappedfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,8 +27,6 @@ type Options struct {
 	// ZeroAhead is the number of bytes past the end that are zeroed ahead of time, a quarter at once. Syncing data over
 	// flushed zeros changes no metadata. It requires Ahead and a Reserve other than [ReserveStep]. Default 0: none.
 	ZeroAhead int64
-	// LockMemory keeps new segments in memory (mlock) until they are unmapped. A failure is only logged.
-	LockMemory bool
 	// Mode selects how bytes are written. Default [Mapped].
 	Mode WriteMode
 	// HeadLast is the number of leading bytes of each Append that are written last in [Mapped] mode. A killed process then
@@ -118,12 +117,8 @@ func (o *Options) withDefaults() (Options, error) {
 		}
 	}
 	r.Step = min((r.Step+PageSize-1)/PageSize*PageSize, 1<<40)
-	if r.StageEvery == 0 {
-		r.StageEvery = defaultStageEvery
-	}
-	if r.StageSize == 0 {
-		r.StageSize = defaultStageSize
-	}
+	r.StageEvery = cmp.Or(r.StageEvery, defaultStageEvery)
+	r.StageSize = cmp.Or(r.StageSize, defaultStageSize)
 	r.StageSize = int(min(int64(r.StageSize), r.SegmentSize))
 	if r.Logger == nil {
 		r.Logger = slog.New(slog.DiscardHandler)

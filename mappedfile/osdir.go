@@ -87,8 +87,7 @@ func (f osFile) Map(size int64, access Access) (Mapping, error) {
 }
 
 var osAdvice = map[Advice]osfs.Advice{
-	Normal: osfs.Normal, Sequential: osfs.Sequential, Random: osfs.Random, WillNeed: osfs.WillNeed, DontNeed: osfs.DontNeed,
-	Populate: osfs.Populate, Pin: osfs.Pin,
+	Normal: osfs.Normal, Random: osfs.Random, WillNeed: osfs.WillNeed, DontNeed: osfs.DontNeed, Populate: osfs.Populate,
 }
 
 func (m osMapping) Advise(off, n int, a Advice) error { return m.Mapping.Advise(off, n, osAdvice[a]) }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -14,7 +15,7 @@ import (
 // pinnedQueue returns three full segments, and a view that pins the second.
 func pinnedQueue(t *testing.T) (*mappedfile.Queue, mappedfile.View) {
 	t.Helper()
-	q, err := mappedfile.Open(memfs.WithRules(memfs.New(), memfs.Rules{PinOpenFiles: true}), "q", &mappedfile.Options{SegmentSize: 4096})
+	q, err := mappedfile.Open(faultfs.WithRules(memfs.New(), faultfs.Rules{PinOpenFiles: true}), "q", &mappedfile.Options{SegmentSize: 4096})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, q.Close()) })
 	for range 3 {

@@ -15,7 +15,6 @@ type pool struct {
 	max   int
 	hand  *seat // a ring of all seats; the hand points at the next candidate
 	count int
-	bytes int64
 	over  atomic.Bool // unreleased views keep the count above the limit; stored under mu
 }
 
@@ -85,7 +84,6 @@ func (s *seat) take(h *handle) {
 		s.prev.next, s.next.prev = s, s
 	}
 	p.count++
-	p.bytes += int64(len(h.bytes))
 	p.evict(p.limit())
 }
 
@@ -100,7 +98,6 @@ func (p *pool) evict(most int) (freed bool) {
 		}
 		if h.seg.h.CompareAndSwap(h, nil) { // now the segment's own reference is ours to drop
 			p.mu.Unlock()
-			h.seg.q.evicted.Add(1)
 			h.release()
 			p.mu.Lock()
 			freed = true
@@ -124,6 +121,5 @@ func (s *seat) leave() {
 	s.prev.next, s.next.prev = s.next, s.prev
 	s.prev, s.next = nil, nil
 	p.count--
-	p.bytes -= int64(len(s.h.bytes))
 	p.over.Store(p.count > p.limit())
 }

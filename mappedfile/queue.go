@@ -55,7 +55,8 @@ type Queue struct {
 	expired   []*segment   // guarded by freshMu; segments before the start whose files are not durably removed yet
 	takenBack []*segment   // guarded by freshMu; the same after the end, newest first
 
-	syncs, madeAhead, made, evicted, mapped, mappedBytes atomic.Int64
+	made          atomic.Bool  // the queue has created a segment since Open
+	syncs, mapped atomic.Int64 // see Stats
 }
 
 // SegmentInfo describes one file of a queue.
@@ -68,13 +69,9 @@ type SegmentInfo struct {
 
 // Stats holds the current size of a [Queue] and its counters since Open.
 type Stats struct {
-	Segments    int   // files in the list
-	Mapped      int   // mapped segments, including those kept only by views
-	MappedBytes int64 // their length
-	Syncs       int64 // calls of Sync that flushed data
-	Made        int64 // segments created
-	MadeAhead   int64 // segments created in the background and then used
-	Evicted     int64 // segments unmapped because of the budget
+	Segments int   // files in the list
+	Mapped   int   // mapped segments, including those kept only by views
+	Syncs    int64 // calls of Sync that flushed data
 }
 
 // Notices returns the warnings from Open.
@@ -130,10 +127,7 @@ func (q *Queue) Remaining() int64 {
 
 // Stats returns the counters.
 func (q *Queue) Stats() Stats {
-	return Stats{
-		Segments: len(q.list()), Mapped: int(q.mapped.Load()), MappedBytes: q.mappedBytes.Load(),
-		Syncs: q.syncs.Load(), Made: q.made.Load(), MadeAhead: q.madeAhead.Load(), Evicted: q.evicted.Load(),
-	}
+	return Stats{Segments: len(q.list()), Mapped: int(q.mapped.Load()), Syncs: q.syncs.Load()}
 }
 
 // SetEnd moves all positions to off without writing. It returns [ErrOutOfRange] unless off is inside a segment or at its
@@ -369,11 +363,8 @@ func (q *Queue) holds(off int64) bool {
 // insert adds s to the list. The caller holds mu.
 func (q *Queue) insert(s *segment) {
 	old := q.list()
-	i, _ := slices.BinarySearchFunc(old, s.start, func(e *segment, start int64) int {
-		return int(min(max(e.start-start, -1), 1))
-	})
-	segs := make([]*segment, 0, len(old)+1)
-	segs = append(append(append(segs, old[:i]...), s), old[i:]...)
+	i, _ := slices.BinarySearchFunc(old, s.start, func(e *segment, start int64) int { return cmp.Compare(e.start, start) })
+	segs := slices.Concat(old[:i], []*segment{s}, old[i:])
 	q.segs.Store(&segs)
 }
 

@@ -339,16 +339,11 @@ func TestStatsCountWhatIsMapped(t *testing.T) {
 	}
 	require.NoError(t, q.Sync(0))
 	require.NoError(t, q.Sync(0))
-	require.Equal(t, mappedfile.Stats{Segments: 3, Mapped: 3, MappedBytes: 3 * page, Syncs: 1, Made: 3}, q.Stats())
+	require.Equal(t, mappedfile.Stats{Segments: 3, Mapped: 3, Syncs: 1}, q.Stats())
 	require.NoError(t, q.Close())
 	require.Zero(t, q.Stats().Mapped)
 	require.Zero(t, fsys.Mappings())
 	require.Equal(t, int64(page), q.SegmentSize())
-}
-
-func TestLockedMemoryIsAHintOnly(t *testing.T) {
-	q := open(t, openDir(t, t.TempDir()), "log", mappedfile.Options{SegmentSize: page, LockMemory: true})
-	put(t, q, "abc") // whether the system allows it or not
 }
 
 // An existing file with content is never reused as a new segment.

@@ -112,7 +112,6 @@ func (h *handle) end() {
 		s.q.opts.Logger.Warn("unmapping a segment", "file", s.name, "err", err)
 	}
 	s.q.mapped.Add(-1)
-	s.q.mappedBytes.Add(-int64(len(h.bytes)))
 	for i := range h.seats {
 		h.seats[i].leave()
 	}
@@ -170,7 +169,6 @@ func (s *segment) adopt(f File, access Access) (*handle, error) {
 	h.refs.Store(2) // the segment's and the caller's
 	s.handles.Add(1)
 	s.q.mapped.Add(1)
-	s.q.mappedBytes.Add(int64(len(h.bytes)))
 	s.h.Store(h)
 	for i := range h.seats {
 		h.seats[i].take(h)

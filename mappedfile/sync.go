@@ -208,7 +208,7 @@ func (q *Queue) settleSoon(end int64) {
 // unsynced. With Ahead, a roll must not wait for a whole segment; recovery syncs such a log before its first append.
 func (q *Queue) doubtFoundSegment() {
 	list := q.list()
-	if q.opts.Ahead || q.made.Load() > 0 || len(list) == 0 {
+	if q.opts.Ahead || q.made.Load() || len(list) == 0 {
 		return
 	}
 	q.freshMu.Lock()

@@ -1,6 +1,7 @@
 package mappedfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -122,10 +123,7 @@ func (q *Queue) NonZeroEnd(start, off int64) (int64, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return off, err
 	}
-	for n > 0 && b[n-1] == 0 {
-		n--
-	}
-	return start + from + int64(n), nil
+	return start + from + int64(len(bytes.TrimRight(b[:n], "\x00"))), nil
 }
 
 func (q *Queue) view(s *segment, pos, n int64) (View, error) {

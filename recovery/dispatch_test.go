@@ -156,7 +156,7 @@ func newDerived(t *testing.T) *derived {
 	t.Cleanup(func() { require.NoError(t, d.queues.Abandon()) })
 	x, err := index.Open(d.fsys, "index", &index.Options{Slots: 50, Entries: 300})
 	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, x.Abandon()) })
+	t.Cleanup(func() { require.NoError(t, x.Close()) })
 	belongs := func(_ *consumequeue.Queue, at int64, _ consumequeue.Unit) bool { return at%2 == 0 }
 	d.queue = recovery.NewQueueSink(d.queues, d.derive, func(w recovery.Warning) { d.warnings = append(d.warnings, w) }, belongs)
 	d.index = recovery.NewIndexSink(x, d.derive, 100) // the first records are in it

@@ -7,11 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/rocketstore/rocketstore/internal/test/tabletest"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/redolog"
 )
 
@@ -114,19 +111,3 @@ func TestSyncedUnitsOutliveAPowerCut(t *testing.T) { crashes.RequireNoLoss(t) }
 
 // A suite that does not see a missing sync proves nothing.
 func TestCrashSuiteSeesPlantedBugs(t *testing.T) { crashes.RequirePlantedBugsFound(t) }
-
-// A recovery can see whether a unit that Append skips is the right one.
-func TestFindByTheMessagesPlace(t *testing.T) {
-	log := filled(t, memfs.New(), 25)
-	for _, index := range []int64{0, 9, 10, 24} {
-		e, ok, err := log.Find(unit(index).PhysicalOffset)
-		require.NoError(t, err)
-		require.True(t, ok)
-		require.Equal(t, redolog.Entry{Index: index, Unit: unit(index)}, e)
-	}
-	for _, offset := range []int64{0, unit(3).PhysicalOffset + 1, unit(25).PhysicalOffset} {
-		_, ok, err := log.Find(offset)
-		require.NoError(t, err)
-		require.False(t, ok)
-	}
-}

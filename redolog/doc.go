@@ -28,7 +28,7 @@
 //
 // Written units are durable after [Log.Sync]. There is no checksum, and a unit may lie across two disk sectors: after a power
 // cut, a unit that was not synced may be half written and still look valid. Recovery therefore removes what was not durable, or
-// compares it with the commit log ([Log.Find]).
+// compares it with the commit log ([Log.Replay]).
 //
 // All methods of a [Log] may be called from many goroutines. An [OpenSet] belongs to one goroutine.
 package redolog

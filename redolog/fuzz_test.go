@@ -90,9 +90,6 @@ func use(t *testing.T, log *redolog.Log) {
 			require.ErrorIs(t, err, mappedfile.ErrCorrupt)
 		}
 	}
-	if _, _, err := log.Find(1000); err != nil {
-		require.ErrorIs(t, err, mappedfile.ErrCorrupt)
-	}
 	_, err := log.Repair()
 	require.NoError(t, err)
 	end, err := log.FindEnd(true)

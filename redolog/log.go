@@ -18,7 +18,6 @@ const batch = 512
 // reading waits only for them.
 // Lock order: mu before any lock of package mappedfile.
 type Log struct {
-	opts  Options
 	dir   string
 	files *slots.Files
 
@@ -31,41 +30,24 @@ type Log struct {
 }
 
 // Open opens the log in dir, usually [Dir]. A missing directory is an empty log, and nothing is created before the first
-// append. Open does not recover: it ends the log after the last written unit (FindEnd(false)) and leaves later bytes alone.
+// append. Open does not recover: it ends the log after the last written unit and leaves later bytes alone.
 // Before the first Append, call Repair and then TruncateFrom with the end of the commit log.
 //
 // A file whose name or length contradicts Options.SegmentSize is a [*mappedfile.CorruptError].
 func Open(fsys mappedfile.FS, dir string, o *Options) (*Log, error) {
-	opts, err := o.withDefaults()
+	files, err := slots.Open(fsys, dir, slots.Format{
+		Table: "transaction redo log", Entry: "unit", Size: UnitSize, DefaultSegmentSize: DefaultSegmentSize,
+		Possible: func(b []byte) bool { return decode(b).possible() },
+		Offset:   func(b []byte) int64 { return decode(b).PhysicalOffset },
+	}, (*slots.Options)(o))
 	if err != nil {
 		return nil, err
 	}
-	q, err := mappedfile.Open(fsys, dir, opts.queue())
-	if err != nil {
-		return nil, err
-	}
-	l := &Log{opts: opts, dir: dir, files: &slots.Files{
-		Queue: q, Size: UnitSize, SegmentSize: opts.SegmentSize, Possible: func(b []byte) bool { return decode(b).possible() },
-	}}
-	if err := l.findEnd(); err != nil {
-		return nil, errors.Join(err, q.Abandon())
+	l := &Log{dir: dir, files: files}
+	if err := l.readLast(); err != nil {
+		return nil, errors.Join(err, files.Abandon())
 	}
 	return l, nil
-}
-
-// findEnd ends the log after the last written unit and reads that unit.
-func (l *Log) findEnd() error {
-	if len(l.files.Segments()) == 0 {
-		return nil
-	}
-	end, err := l.FindEnd(false)
-	if err != nil {
-		return err
-	}
-	if err := l.files.SetEnd(end * UnitSize); err != nil {
-		return err
-	}
-	return l.readLast()
 }
 
 // readLast reads the last unit. The caller holds mu, or is the only user of the log.
@@ -89,7 +71,7 @@ func (l *Log) Notices() []mappedfile.Notice { return l.files.Notices() }
 func (l *Log) Segments() []mappedfile.SegmentInfo { return l.files.Segments() }
 
 // SegmentSize returns the length of a file in bytes.
-func (l *Log) SegmentSize() int64 { return l.opts.SegmentSize }
+func (l *Log) SegmentSize() int64 { return l.files.SegmentSize() }
 
 // Bounds returns the index of the first unit and the index after the last unit.
 func (l *Log) Bounds() (first, next int64) {
@@ -122,31 +104,8 @@ func (l *Log) Append(u Unit) (appended bool, err error) {
 	return true, nil
 }
 
-// Get reads the unit at an index. Errors: [mappedfile.ErrOutOfRange]; a [*mappedfile.CorruptError] together with the unit if
-// the unit is impossible; read errors.
-func (l *Log) Get(index int64) (Unit, error) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	return l.read(index)
-}
-
-// Find returns the unit of the message at a commit log offset, in O(log n). Ok is false if there is none. Recovery uses it to
-// see whether a unit that Append skips is the right one: a power cut may leave a torn unit that looks valid.
-func (l *Log) Find(physicalOffset int64) (e Entry, ok bool, err error) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	index, err := l.search(physicalOffset)
-	if _, next := l.Bounds(); err != nil || index >= next {
-		return Entry{}, false, err
-	}
-	u, err := l.read(index)
-	if err != nil {
-		return Entry{}, false, err
-	}
-	return Entry{index, u}, u.PhysicalOffset == physicalOffset, nil
-}
-
-// read is Get for a caller that holds mu.
+// read reads the unit at an index. Errors: [mappedfile.ErrOutOfRange]; a [*mappedfile.CorruptError] together with the unit if
+// the unit is impossible; read errors. The caller holds mu.
 func (l *Log) read(index int64) (Unit, error) {
 	if first, next := l.Bounds(); index < first || index >= next {
 		return Unit{}, fmt.Errorf("redo log unit %d: %w", index, mappedfile.ErrOutOfRange)
@@ -186,7 +145,7 @@ func (l *Log) Replay(from int64) iter.Seq2[Entry, error] {
 				var err error
 				if !e.possible() {
 					at := e.Index * UnitSize
-					err = l.corrupt(path.Join(l.dir, mappedfile.SegmentName(at-at%l.opts.SegmentSize)), e.Index, e.Unit)
+					err = l.corrupt(path.Join(l.dir, mappedfile.SegmentName(at-at%l.files.SegmentSize())), e.Index, e.Unit)
 				}
 				if !yield(e, err) {
 					return
@@ -206,32 +165,21 @@ func (l *Log) unitsFrom(from int64, buf []Entry) (found []Entry, next int64, err
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	first, end := l.Bounds()
-	for from = max(from, first); from < end; {
-		v, err := l.files.ViewFrom(from * UnitSize)
-		if err != nil {
-			if !errors.Is(err, mappedfile.ErrOutOfRange) {
-				return nil, from, fmt.Errorf("redo log unit %d: %w", from, err)
-			}
-			from = l.files.AfterGap(from, end)
-			continue
-		}
-		found = buf[:0]
+	from, v, err := l.files.ViewNext(max(from, first), end)
+	defer v.Release()
+	found = buf[:0]
+	if err == nil {
 		err = mappedfile.Guard(v.File(), func() error {
 			for b := v.Bytes(); len(b) >= UnitSize && len(found) < cap(found); b = b[UnitSize:] {
 				found = append(found, Entry{from + int64(len(found)), decode(b)})
 			}
 			return nil
 		})
-		v.Release()
-		if err != nil {
-			return nil, from, fmt.Errorf("redo log unit %d: %w", from, err)
-		}
-		if len(found) > 0 {
-			return found, from + int64(len(found)), nil
-		}
-		from = l.files.AfterGap(from, end)
 	}
-	return nil, end, nil
+	if err != nil {
+		return nil, from, fmt.Errorf("redo log unit %d: %w", from, err)
+	}
+	return found, from + int64(len(found)), nil
 }
 
 // Sync makes written units durable if at least leastPages pages of 4096 bytes are dirty; 0 means any. It does not delay

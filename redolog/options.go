@@ -1,11 +1,9 @@
 package redolog
 
 import (
-	"fmt"
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -26,30 +24,4 @@ type Options struct {
 	Budget *mappedfile.Budget
 	// Logger receives the messages of the file layer. Default: discard.
 	Logger *slog.Logger
-}
-
-// withDefaults returns a copy with the defaults filled in, or an error for a field that is wrong.
-func (o *Options) withDefaults() (Options, error) {
-	var out Options
-	if o != nil {
-		out = *o
-	}
-	if out.SegmentSize == 0 {
-		out.SegmentSize = DefaultSegmentSize
-	}
-	if out.Logger == nil {
-		out.Logger = slog.New(slog.DiscardHandler)
-	}
-	if out.SegmentSize < 0 || out.SegmentSize%UnitSize != 0 {
-		return Options{}, remedy.WrongOptions(fmt.Errorf("transaction redo log: segment size %d: must be a positive multiple of the unit's %d bytes",
-			out.SegmentSize, UnitSize))
-	}
-	return out, nil
-}
-
-func (o *Options) queue() *mappedfile.Options {
-	return &mappedfile.Options{
-		SegmentSize: o.SegmentSize, ReadOnly: o.ReadOnly, Budget: o.Budget,
-		Logger: o.Logger,
-	}
 }

@@ -8,16 +8,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// FindEnd returns the index after the last written unit. It reads the files, ignores what was appended, and changes nothing.
-//
-// A thorough search is for recovery: it reads the units of the last three files, as 3.1 does, and ends at the first impossible
-// unit. Otherwise a binary search finds the first empty slot; the thorough search follows only if that result is doubtful.
-func (l *Log) FindEnd(thorough bool) (int64, error) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	return l.files.FindEnd(thorough)
-}
-
 // Repair corrects the lengths of files that a crash left: it extends a short last file with zeros and removes an empty one. It
 // returns what it did.
 func (l *Log) Repair() ([]mappedfile.Notice, error) {
@@ -95,10 +85,11 @@ func (l *Log) search(physicalOffset int64) (int64, error) {
 func (l *Log) DeleteBefore(logStart int64) ([]string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	cut, err := l.cutBefore(logStart)
-	if err != nil || cut < 0 {
+	expired, err := l.files.Expired(logStart, nil)
+	if err != nil || len(expired) == 0 {
 		return nil, err
 	}
+	cut := expired[len(expired)-1].Start + l.files.SegmentSize()
 	names, err := l.files.DeleteBefore(cut)
 	if err != nil {
 		return names, fmt.Errorf("delete redo log units before %d: %w", cut/UnitSize, err)
@@ -110,26 +101,5 @@ func (l *Log) DeleteBefore(logStart int64) ([]string, error) {
 func (l *Log) DeletableBefore(logStart int64) ([]mappedfile.SegmentInfo, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	cut, err := l.cutBefore(logStart)
-	return slices.DeleteFunc(l.files.Segments(), func(s mappedfile.SegmentInfo) bool { return s.Start >= cut }), err
-}
-
-// cutBefore returns the byte offset after the last file that DeleteBefore may delete, -1 if it may delete none. The caller
-// holds mu.
-func (l *Log) cutBefore(logStart int64) (int64, error) {
-	segments := l.files.Segments()
-	cut := int64(-1)
-	for _, s := range segments[:max(0, len(segments)-1)] {
-		last := int64(-1)
-		if err := l.files.ReadLast(s, func(b []byte) { last = decode(b).PhysicalOffset }); err != nil {
-			return -1, err
-		}
-		if last >= logStart {
-			break
-		}
-		if last >= 0 { // a file without a possible unit is deleted only together with a later file
-			cut = s.Start + l.opts.SegmentSize
-		}
-	}
-	return cut, nil
+	return l.files.Expired(logStart, nil)
 }

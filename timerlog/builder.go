@@ -33,7 +33,7 @@ func newBuilder(fsys mappedfile.FS, shape Shape, s State) *builder {
 	return &builder{
 		fsys: fsys, shape: shape,
 		nowTick: now / shape.Precision, readTick: max(min(now, s.Earliest), 0) / shape.Precision,
-		pages: make([]*[mappedfile.PageSize]byte, WheelSlots/pageSlots),
+		pages: make([]*[mappedfile.PageSize]byte, wheelSlots/pageSlots),
 	}
 }
 
@@ -108,7 +108,7 @@ func (b *builder) addWaiting(s State) (next, last int64, err error) {
 func (b *builder) addNewest(t Timer) error {
 	// A very old read time can share its place in the wheel with a waiting timer.
 	tick := b.readTick - 1
-	for tick < b.nowTick-WheelSlots/2 && b.pages[SlotNumber(tick)/pageSlots] != nil {
+	for tick < b.nowTick-wheelSlots/2 && b.pages[SlotNumber(tick)/pageSlots] != nil {
 		tick -= pageSlots
 	}
 	if t.Size == 0 || tick < 0 { // no slot lies before the first second of 1970

@@ -31,9 +31,9 @@ const (
 //	 8  i64  LogEnd
 //	16  i64  QueueOffset
 //	24  i64  MasterQueueOffset
-//	32  i64  StateVersion
-//	40  i64  VersionTime
-//	48  i64  VersionCounter
+//	32  i64  DataVersion: its state version
+//	40  i64  its time
+//	48  i64  its counter
 //	56  4    "RSTM" for Own, "RSTC" for Carried; RocketMQ neither reads nor writes the bytes from here on
 //	60  i32  Shape.FileSize
 //	64  i32  Shape.Precision
@@ -44,7 +44,7 @@ type Checkpoint struct {
 	QueueOffset       int64 // the first record of the timer queue that is not in the wheel
 	MasterQueueOffset int64 // the master's QueueOffset; RocketMQ never starts after it
 
-	StateVersion, VersionTime, VersionCounter int64 // RocketMQ's data version
+	DataVersion [3]int64 // only RocketMQ uses it; [Write] keeps it
 
 	// Own reports that rocketstore wrote the file and RocketMQ has not changed it since.
 	Own bool
@@ -56,7 +56,7 @@ type Checkpoint struct {
 }
 
 func (c *Checkpoint) fields() [7]*int64 {
-	return [...]*int64{&c.ReadTime, &c.LogEnd, &c.QueueOffset, &c.MasterQueueOffset, &c.StateVersion, &c.VersionTime, &c.VersionCounter}
+	return [...]*int64{&c.ReadTime, &c.LogEnd, &c.QueueOffset, &c.MasterQueueOffset, &c.DataVersion[0], &c.DataVersion[1], &c.DataVersion[2]}
 }
 
 // Append appends the [CheckpointSize] bytes of c to b.

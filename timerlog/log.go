@@ -148,7 +148,7 @@ func readPrecision(fsys mappedfile.FS) (int64, error) {
 			return nil
 		}
 		for _, p := range precisions() {
-			s, err := ReadSlot(fsys, u.SlotTime()/p)
+			s, err := readSlot(fsys, u.SlotTime()/p)
 			if err != nil {
 				return err
 			}

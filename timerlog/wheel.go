@@ -11,8 +11,8 @@ import (
 // The wheel has the same number of slots at every precision. Sizes are in bytes.
 const (
 	SlotSize   = 32
-	WheelSlots = 14 * daySlots
-	wheelSize  = WheelSlots * SlotSize
+	wheelSlots = 14 * daySlots
+	wheelSize  = wheelSlots * SlotSize
 
 	daySlots = 86400 // at the default precision
 )
@@ -31,7 +31,7 @@ type Slot struct {
 }
 
 // SlotNumber returns the place of a tick in the wheel.
-func SlotNumber(tick int64) int64 { return (tick%WheelSlots + WheelSlots) % WheelSlots }
+func SlotNumber(tick int64) int64 { return (tick%wheelSlots + wheelSlots) % wheelSlots }
 
 // Append appends the [SlotSize] bytes of s to b.
 func (s Slot) Append(b []byte) []byte {
@@ -69,8 +69,8 @@ func openWheel(fsys mappedfile.FS) (f mappedfile.File, name string, err error) {
 	return f, name, err
 }
 
-// ReadSlot reads the slot at the place of a tick. The slot belongs to that tick only if its Tick is the same.
-func ReadSlot(fsys mappedfile.FS, tick int64) (Slot, error) {
+// readSlot reads the slot at the place of a tick. The slot belongs to that tick only if its Tick is the same.
+func readSlot(fsys mappedfile.FS, tick int64) (Slot, error) {
 	f, _, err := openWheel(fsys)
 	if err != nil {
 		return Slot{}, err

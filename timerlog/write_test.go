@@ -115,12 +115,12 @@ func TestWriteKeepsTheShapeOfRocketMQsFiles(t *testing.T) {
 	fsys := openDir(t, t.TempDir())
 	setShape(t, fsys, 520, 200)
 	require.NoError(t, timerlog.Write(fsys, q.state(0)))
-	require.NoError(t, timerlog.WriteCheckpoint(fsys, timerlog.Checkpoint{ReadTime: now, VersionCounter: 7}))
+	require.NoError(t, timerlog.WriteCheckpoint(fsys, timerlog.Checkpoint{ReadTime: now, DataVersion: [3]int64{0, 0, 7}}))
 	require.NoError(t, timerlog.Write(fsys, q.state(0, 1)))
 	c, err := timerlog.ReadCheckpoint(fsys)
 	require.NoError(t, err)
 	require.Equal(t, timerlog.Checkpoint{
-		ReadTime: now, LogEnd: 104, QueueOffset: 2, MasterQueueOffset: 2, VersionCounter: 7, Own: true, Shape: timerlog.Shape{FileSize: 520, Precision: 200},
+		ReadTime: now, LogEnd: 104, QueueOffset: 2, MasterQueueOffset: 2, DataVersion: [3]int64{0, 0, 7}, Own: true, Shape: timerlog.Shape{FileSize: 520, Precision: 200},
 	}, c)
 	require.Equal(t, []int64{0, 1}, q.delivered(t, fsys))
 }

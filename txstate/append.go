@@ -5,24 +5,21 @@ import "fmt"
 // fillBlock is how many bytes of filler are written at a time: whole records.
 const fillBlock = 4096 * RecordSize
 
-// Begin sets the number of the first record of an empty table. The first file is the one that holds the number; the slots before
-// the number are filled when the first record comes. If the table has records, Begin returns an error.
-func (t *Table) Begin(number int64) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.beginLocked(number)
-}
+// maxFill is how many empty slots one Append may fill before its record, so that an impossible number does not fill the disk. The
+// limit applies neither to Fill nor to the slots of a first file before its first record.
+const maxFill = 2_000_000
 
-// beginLocked is Begin for a caller that holds mu.
-func (t *Table) beginLocked(number int64) error {
+// begin sets the number of the first record of an empty table. The first file is the one that holds the number; the slots before
+// the number are filled when the first record comes. If the table has records, begin returns an error. The caller holds mu.
+func (t *Table) begin(number int64) error {
 	if number < 0 || number > maxNumber {
 		return notFound(number)
 	}
 	if !t.empty() {
 		return fmt.Errorf("begin at transaction record %d: the table has records %d to %d", number, t.first(), t.next()-1)
 	}
-	perFile := t.opts.SegmentSize / RecordSize
-	if start := number / perFile * t.opts.SegmentSize; t.files.Written() != start {
+	perFile := t.files.SegmentSize() / RecordSize
+	if start := number / perFile * t.files.SegmentSize(); t.files.Written() != start {
 		err := t.files.TruncateAfter(0) // a file without a record
 		if err == nil {
 			err = t.files.Begin(start)
@@ -40,7 +37,7 @@ func (t *Table) beginLocked(number int64) error {
 //
 // At Next the record is appended. Below Next the table must have the same record already, in the same or a later state; otherwise
 // Append writes nothing and returns a [*MismatchError]. Above Next it first fills the slots between with the [Filler] of the record
-// before them, or of r if there is none; if more than Options.MaxFill slots are empty, the error is [ErrGap]. An empty table begins
+// before them, or of r if there is none; if more than 2 000 000 slots are empty, the error is [ErrGap]. An empty table begins
 // with the file that holds the number.
 //
 // If the file of the number was deleted, the error is [ErrNotFound]. If a new file cannot be created, the table stays as it was,
@@ -58,7 +55,7 @@ func (t *Table) Append(number int64, r Record) error {
 		return t.confirm(number, r)
 	}
 	if t.empty() && number != t.begun {
-		if err := t.beginLocked(number); err != nil {
+		if err := t.begin(number); err != nil {
 			return err
 		}
 	}
@@ -92,7 +89,7 @@ func (t *Table) confirm(number int64, r Record) error {
 		same.State = Prepared
 	}
 	if same != r {
-		return &MismatchError{Number: number, Have: have, Want: r}
+		return &MismatchError{Number: number, have: have, want: r}
 	}
 	return nil
 }
@@ -101,7 +98,7 @@ func (t *Table) confirm(number int64, r Record) error {
 func (t *Table) fillGap(number int64, r Record) error {
 	near, next := r, t.files.Written()/RecordSize
 	if !t.empty() {
-		if missing := number - next; missing > t.opts.MaxFill {
+		if missing := number - next; missing > maxFill {
 			return fmt.Errorf("append transaction record %d: %w: %d of them", number, ErrGap, missing)
 		}
 		if last, err := t.read(next - 1); err == nil {
@@ -123,7 +120,7 @@ func (t *Table) Fill(number int64, filler Record) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.empty() && number != t.begun {
-		if err := t.beginLocked(number); err != nil {
+		if err := t.begin(number); err != nil {
 			return err
 		}
 	}
@@ -144,13 +141,12 @@ func (t *Table) fill(number int64, filler Record) error {
 		block = filler.AppendTo(block)
 	}
 	for at < end {
-		inFile := t.opts.SegmentSize - at%t.opts.SegmentSize
+		inFile := t.files.SegmentSize() - at%t.files.SegmentSize()
 		n := min(int64(len(block)), end-at, inFile)
 		if _, err := t.files.Append(block[:n]); err != nil {
 			return fmt.Errorf("fill transaction record %d: %w", at/RecordSize, err)
 		}
 		at += n
-		t.filled += n / RecordSize
 	}
 	return nil
 }

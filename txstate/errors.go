@@ -13,16 +13,16 @@ var (
 	ErrOtherMessage = errors.New("the record belongs to another message")
 	// ErrOtherGroup means that the record belongs to the message, but another producer group sent it.
 	ErrOtherGroup = errors.New("the record belongs to another producer group")
-	// ErrGap means that more slots than Options.MaxFill are empty before the record.
+	// ErrGap means that more than 2 000 000 slots are empty before the record.
 	ErrGap = errors.New("too many numbers are missing before the record")
 )
 
 // MismatchError means that another record has the number already. Nothing was written.
 type MismatchError struct {
 	Number     int64
-	Have, Want Record // the record in the table, the record to append
+	have, want Record // the record in the table, the record to append
 }
 
 func (e *MismatchError) Error() string {
-	return fmt.Sprintf("record %d already exists and differs: have %+v, want %+v", e.Number, e.Have, e.Want)
+	return fmt.Sprintf("record %d already exists and differs: have %+v, want %+v", e.Number, e.have, e.want)
 }

@@ -29,7 +29,6 @@ func TestEmptyTableBeginsWithTheFileOfTheFirstNumber(t *testing.T) {
 		require.Equal(t, txstate.Filler(record(37)), get(t, table, i)) // nothing lower is known
 	}
 	require.Equal(t, record(37), get(t, table, 37))
-	require.Equal(t, int64(7), table.Stats().Filled)
 
 	table = reopen(t, fsys, table)
 	require.Equal(t, int64(38), table.Next())
@@ -56,15 +55,13 @@ func TestSlotsBetweenAreFilledFromTheRecordBefore(t *testing.T) {
 
 func TestNumberThatCannotBeRightDoesNotFillTheDisk(t *testing.T) {
 	fsys := memfs.New()
-	o := small()
-	o.MaxFill = 50
-	table := open(t, fsys, o)
+	table := open(t, fsys, nil)
 	require.NoError(t, table.Append(0, record(0)))
-	require.ErrorIs(t, table.Append(52, record(52)), txstate.ErrGap)
+	require.ErrorIs(t, table.Append(2_000_002, record(52)), txstate.ErrGap)
 	require.Equal(t, int64(1), table.Next())
-	require.NoError(t, table.Append(51, record(51)))
+	require.NoError(t, table.Append(2_000_001, record(51)))
 	require.ErrorIs(t, table.Append(1<<58, record(1)), txstate.ErrGap)
-	require.Len(t, layout.Names(t, fsys), 6)
+	require.Len(t, layout.Names(t, fsys), 2)
 }
 
 func TestCallerMayGiveTheFiller(t *testing.T) {

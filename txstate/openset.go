@@ -23,7 +23,6 @@ type openSet struct {
 	// places is the same set by commit log offset. FindByOffset builds it when it needs it.
 	places       ordered.Set[place]
 	loaded, tail int64
-	damaged      int64
 }
 
 // reset empties the set. The records from first up to next have not been read.

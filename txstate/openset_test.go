@@ -1,6 +1,8 @@
 package txstate_test
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -50,7 +52,7 @@ func TestAllYieldsOpenTransactionsInOrder(t *testing.T) {
 		require.Equal(t, txstate.Entry{Number: 13, Record: record(13)}, e)
 		break
 	}
-	first, ok, err := again.FirstOpen()
+	first, ok, err := firstOpen(again)
 	require.NoError(t, err)
 	require.True(t, ok)
 	require.Equal(t, int64(3), first)
@@ -84,13 +86,13 @@ func TestOpenTransactionsAreFoundWhileTheTableIsInUse(t *testing.T) {
 	count, err := table.Len()
 	require.NoError(t, err)
 	require.Equal(t, 3, count)
-	first, ok, err := table.FirstOpen()
+	first, ok, err := firstOpen(table)
 	require.NoError(t, err)
 	require.True(t, ok)
 	require.Equal(t, int64(n-1), first)
 }
 
-func TestFirstOpenLooksAsFarAsItHasTo(t *testing.T) {
+func TestAllLooksAsFarAsItHasTo(t *testing.T) {
 	const n = 2 << 16
 	fsys := memfs.New()
 	o := &txstate.Options{SegmentSize: n * txstate.RecordSize}
@@ -100,13 +102,13 @@ func TestFirstOpenLooksAsFarAsItHasTo(t *testing.T) {
 	require.NoError(t, table.Close())
 	table = open(t, fsys, o)
 	require.NoError(t, table.Append(n, record(n)))
-	first, ok, err := table.FirstOpen()
+	first, ok, err := firstOpen(table)
 	require.NoError(t, err)
 	require.True(t, ok)
 	require.Equal(t, int64(n-1), first)
 	resolve(t, table, n-1)
 	resolve(t, table, n)
-	_, ok, err = table.FirstOpen()
+	_, ok, err = firstOpen(table)
 	require.NoError(t, err)
 	require.False(t, ok)
 }
@@ -155,10 +157,14 @@ func TestDamagedRecordsAreCountedAndPassedOver(t *testing.T) {
 	fsys := memfs.New()
 	require.NoError(t, filled(t, fsys, 25).Close())
 	layout.Harm(t, fsys, 4, 23, 0)
-	table := open(t, fsys, small())
+	var logged strings.Builder
+	o := small()
+	o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	table := open(t, fsys, o)
 	require.Equal(t, int64(25), table.Next())
 	require.Len(t, openNumbers(t, table, 0), 24)
-	require.Equal(t, int64(1), table.Stats().Damaged)
+	require.Equal(t, 1, strings.Count(logged.String(), "impossible transaction records"))
+	require.Contains(t, logged.String(), "records=1\n")
 
 	layout.Harm(t, fsys, 6, 23, 99) // while it is in the set
 	var bad []int64
@@ -208,4 +214,12 @@ func TestGapBetweenFilesIsPassedOver(t *testing.T) {
 	require.Equal(t, 25, n)
 	_, err := table.Get(15)
 	require.ErrorIs(t, err, txstate.ErrNotFound)
+}
+
+// firstOpen returns the number of the first open transaction, and false if none is open.
+func firstOpen(table *txstate.Table) (number int64, ok bool, err error) {
+	for e, err := range table.All(0) {
+		return e.Number, true, err
+	}
+	return 0, false, nil
 }

@@ -50,7 +50,7 @@ func TestUpdatesRaceWithCheckRoundsAndDeletion(t *testing.T) {
 		}
 	})
 	others.Go(func() {
-		_, _, err := table.FirstOpen()
+		_, _, err := firstOpen(table)
 		_, lenErr := table.Len()
 		_, findErr := table.FindByOffset(record(appended.Load() - 10).CommitOffset)
 		if err != nil || lenErr != nil || findErr != nil && !errors.Is(findErr, txstate.ErrNotFound) {

@@ -23,8 +23,8 @@ const (
 	RolledBack State = 12
 )
 
-// Valid reports whether a record may have the state.
-func (s State) Valid() bool { return s == Prepared || s == Committed || s == RolledBack }
+// valid reports whether a record may have the state.
+func (s State) valid() bool { return s == Prepared || s == Committed || s == RolledBack }
 
 // String returns "prepared", "committed", "rolled back", or the number of an unknown state.
 func (s State) String() string {
@@ -87,7 +87,7 @@ func decode(b []byte) Record {
 }
 
 // possible reports whether check would return nil.
-func (r Record) possible() bool { return r.CommitOffset >= 0 && r.Size > 0 && r.State.Valid() }
+func (r Record) possible() bool { return r.CommitOffset >= 0 && r.Size > 0 && r.State.valid() }
 
 // check returns an error that names the impossible field of a record, or nil.
 func (r Record) check() error {

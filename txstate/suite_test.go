@@ -47,7 +47,7 @@ var suite = tabletest.Suite[*txstate.Table]{
 		n, err := table.Len()
 		require.NoError(tb, err)
 		require.Equal(tb, int(next-first), n)
-		_, ok, err := table.FirstOpen()
+		_, ok, err := firstOpen(table)
 		require.NoError(tb, err)
 		require.Equal(tb, first < next, ok)
 	},

@@ -17,7 +17,6 @@ const maxNumber = math.MaxInt64/RecordSize - 1<<32
 // for one another; reading waits only while one of them changes bytes.
 // Lock order: mu before any lock of package mappedfile.
 type Table struct {
-	opts  Options
 	files *slots.Files
 
 	// mu is held for writing by methods that change bytes, the end or the set, and for reading by methods that read records,
@@ -26,39 +25,23 @@ type Table struct {
 	set     openSet          // guarded by mu
 	begun   int64            // guarded by mu: in an empty table, the number of the first record to come
 	scratch [RecordSize]byte // guarded by mu: an encoded record for the file layer
-	filled  int64            // guarded by mu
-}
-
-// Stats are counters of a [Table] since it was opened.
-type Stats struct {
-	Filled  int64 // slots without a message that were filled
-	Damaged int64 // impossible records that were found while looking for open transactions
 }
 
 // Open opens the table in dir, usually [Dir]. A missing directory is an empty table, and nothing is created before the first
-// append. Open does not recover: it ends the table after the last written record (FindEnd(false)) and leaves later bytes alone.
+// append. Open does not recover: it ends the table after the last written record and leaves later bytes alone.
 // Before the first Append, call Repair and TruncateAfter(Next()).
 //
 // A file whose name or length contradicts Options.SegmentSize is a [*mappedfile.CorruptError].
 func Open(fsys mappedfile.FS, dir string, o *Options) (*Table, error) {
-	opts, err := o.withDefaults()
+	files, err := slots.Open(fsys, dir, slots.Format{
+		Table: "transaction state table", Entry: "record", Size: RecordSize, DefaultSegmentSize: DefaultSegmentSize,
+		Possible: func(b []byte) bool { return decode(b).possible() },
+		Offset:   func(b []byte) int64 { return decode(b).CommitOffset },
+	}, (*slots.Options)(o))
 	if err != nil {
 		return nil, err
 	}
-	q, err := mappedfile.Open(fsys, dir, opts.queue())
-	if err != nil {
-		return nil, err
-	}
-	t := &Table{opts: opts, files: &slots.Files{
-		Queue: q, Size: RecordSize, SegmentSize: opts.SegmentSize, Possible: func(b []byte) bool { return decode(b).possible() },
-	}}
-	t.begun, err = t.FindEnd(false)
-	if err == nil && len(q.Segments()) > 0 {
-		err = q.SetEnd(t.begun * RecordSize)
-	}
-	if err != nil {
-		return nil, errors.Join(err, q.Abandon())
-	}
+	t := &Table{files: files, begun: files.Written() / RecordSize}
 	t.set.reset(t.first(), t.next())
 	return t, nil
 }
@@ -70,7 +53,7 @@ func (t *Table) Notices() []mappedfile.Notice { return t.files.Notices() }
 func (t *Table) Segments() []mappedfile.SegmentInfo { return t.files.Segments() }
 
 // SegmentSize returns the length of a file in bytes.
-func (t *Table) SegmentSize() int64 { return t.opts.SegmentSize }
+func (t *Table) SegmentSize() int64 { return t.files.SegmentSize() }
 
 // Bounds returns the number of the first record and the number after the last one. The first records of a file may be fillers.
 func (t *Table) Bounds() (first, next int64) {
@@ -157,13 +140,6 @@ func readFailed(number int64, err error) error {
 // Sync makes written records durable if at least leastPages pages of 4096 bytes are dirty; 0 means any. It does not delay appends
 // or updates. The first failure is final: all later calls of Sync and Append return it.
 func (t *Table) Sync(leastPages int) error { return t.files.Sync(leastPages) }
-
-// Stats returns the counters.
-func (t *Table) Stats() Stats {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return Stats{Filled: t.filled, Damaged: t.set.damaged}
-}
 
 // Close closes the files without a sync. It may be called twice.
 func (t *Table) Close() error {

@@ -2,6 +2,7 @@ package txstate_test
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"path"
@@ -29,11 +30,6 @@ func open(t testing.TB, fsys mappedfile.FS, o *txstate.Options) *txstate.Table {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, table.Abandon()) })
 	return table
-}
-
-func TestOpenRefusesANegativeMaxFill(t *testing.T) {
-	_, err := txstate.Open(memfs.New(), txstate.Dir, &txstate.Options{MaxFill: -1})
-	require.ErrorContains(t, err, "negative")
 }
 
 // Success is success, and 4 bytes change.
@@ -121,7 +117,8 @@ func TestAppendOfWhatIsThereChangesNothing(t *testing.T) {
 	err = table.Append(4, record(5))
 	mismatch, ok := errors.AsType[*txstate.MismatchError](err)
 	require.True(t, ok)
-	require.Equal(t, &txstate.MismatchError{Number: 4, Have: record(4), Want: record(5)}, mismatch)
+	require.Equal(t, int64(4), mismatch.Number)
+	require.ErrorContains(t, mismatch, fmt.Sprintf("have %+v, want %+v", record(4), record(5)))
 	require.ErrorContains(t, err, "record 4 already exists and differs")
 	other := record(4)
 	other.State = txstate.Committed // it is prepared, and Append does not resolve

@@ -2,20 +2,9 @@ package txstate
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-// FindEnd returns the number after the last written record. It reads the files, ignores what was appended, and changes nothing.
-//
-// A thorough search is for recovery: it reads the records of the last three files, as 3.1 does, and ends at the first impossible
-// record. Otherwise a binary search finds the first empty slot; the thorough search follows only if that result is doubtful.
-func (t *Table) FindEnd(thorough bool) (int64, error) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.files.FindEnd(thorough)
-}
 
 // Repair corrects the lengths of files that a crash left: it extends a short last file with zeros and removes an empty one. It
 // returns what it did.
@@ -34,14 +23,14 @@ func (t *Table) TruncateAfter(number int64) error {
 	return t.truncate(number)
 }
 
-// RemoveAll deletes all files, so that the table can be built again from number 0, or from the number given to Begin.
+// RemoveAll deletes all files, so that the table can be built again from any number.
 func (t *Table) RemoveAll() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.truncate(0); err != nil {
 		return err
 	}
-	return t.beginLocked(0)
+	return t.begin(0)
 }
 
 // truncate is TruncateAfter for a caller that holds mu.
@@ -52,7 +41,7 @@ func (t *Table) truncate(number int64) error {
 		if err := t.files.TruncateAfter(0); err != nil {
 			return fmt.Errorf("remove all transaction records: %w", err)
 		}
-		return t.beginLocked(number)
+		return t.begin(number)
 	}
 	if err := t.files.TruncateAfter(t.files.CutAt(number)); err != nil {
 		return fmt.Errorf("remove transaction records from %d on: %w", number, err)
@@ -67,13 +56,14 @@ func (t *Table) truncate(number int64) error {
 func (t *Table) DeleteBefore(logStart int64) ([]string, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	cut, err := t.cutBefore(logStart)
-	if err != nil || cut < 0 {
+	expired, err := t.expired(logStart)
+	if err != nil || len(expired) == 0 {
 		return nil, err
 	}
+	cut := expired[len(expired)-1].Start + t.files.SegmentSize()
 	names, err := t.files.DeleteBefore(cut)
 	if n := t.set.dropBelow(t.first()); n > 0 {
-		t.opts.Logger.Warn("open transactions were deleted with their messages", "records", n, "files", len(names))
+		t.files.Logger.Warn("open transactions were deleted with their messages", "records", n, "files", len(names))
 	}
 	if err != nil {
 		return names, fmt.Errorf("delete transaction records before %d: %w", cut/RecordSize, err)
@@ -85,31 +75,12 @@ func (t *Table) DeleteBefore(logStart int64) ([]string, error) {
 func (t *Table) DeletableBefore(logStart int64) ([]mappedfile.SegmentInfo, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	cut, err := t.cutBefore(logStart)
-	return slices.DeleteFunc(t.files.Segments(), func(s mappedfile.SegmentInfo) bool { return s.Start >= cut }), err
+	return t.expired(logStart)
 }
 
-// cutBefore returns the byte offset after the last file that DeleteBefore may delete, -1 if it may delete none.
-func (t *Table) cutBefore(logStart int64) (int64, error) {
-	segments := t.files.Segments()
-	cut := int64(-1)
-	for _, s := range segments[:max(0, len(segments)-1)] {
-		last := int64(-1)
-		err := t.files.ReadLast(s, func(b []byte) { last = decode(b).CommitOffset })
-		if err != nil || last >= logStart {
-			return cut, err
-		}
-		if last < 0 {
-			continue // keep a file with no valid record until a later file expires
-		}
-		end := s.Start + t.opts.SegmentSize
-		needed, err := t.needed(s.Start/RecordSize, end/RecordSize, logStart)
-		if err != nil || needed {
-			return cut, err
-		}
-		cut = end
-	}
-	return cut, nil
+// expired is DeletableBefore for a caller that holds mu.
+func (t *Table) expired(logStart int64) ([]mappedfile.SegmentInfo, error) {
+	return t.files.Expired(logStart, func(first, end int64) (bool, error) { return t.needed(first, end, logStart) })
 }
 
 // needed reports whether an open record from first up to end has a message at or after logStart. That happens only if offsets do

@@ -2,7 +2,6 @@ package txstate
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"iter"
 
@@ -98,36 +97,17 @@ func (t *Table) readAll(numbers []int64, found []result) []result {
 	return found
 }
 
-// Len returns the number of open transactions. The first call reads all records that no other method has read.
-func (t *Table) Len() (int, error) {
+// loadAll reads all unknown records. It releases the lock between the steps.
+func (t *Table) loadAll() error {
 	for {
 		t.mu.RLock()
-		n, known := t.set.numbers.Len(), t.set.all()
+		known := t.set.all()
 		t.mu.RUnlock()
 		if known {
-			return n, nil
+			return nil
 		}
 		if err := t.load(); err != nil {
-			return 0, err
-		}
-	}
-}
-
-// FirstOpen returns the number of the first open transaction, and false if none is open. It reads unknown records as far as
-// necessary.
-func (t *Table) FirstOpen() (number int64, ok bool, err error) {
-	for {
-		t.mu.RLock()
-		n, ok := t.set.numbers.Min()
-		known := t.set.all()
-		noUnknownBefore := known || n < t.set.loaded
-		ok = ok && noUnknownBefore
-		t.mu.RUnlock()
-		if ok || known {
-			return n, ok, nil
-		}
-		if err := t.load(); err != nil {
-			return 0, false, err
+			return err
 		}
 	}
 }
@@ -136,7 +116,7 @@ func (t *Table) FirstOpen() (number int64, ok bool, err error) {
 // there are several, or [ErrNotFound]. The first call reads all open transactions, later ones take O(log n). It serves answers of
 // producers that carry a number from before the table was renumbered.
 func (t *Table) FindByOffset(commitOffset int64) (number int64, err error) {
-	if _, err := t.Len(); err != nil {
+	if err := t.loadAll(); err != nil {
 		return 0, err
 	}
 	t.mu.Lock()
@@ -215,18 +195,7 @@ func (t *Table) recordsFrom(from int64, found []result) (next int64, n int, err 
 // viewFrom returns a view of the records from the first number at or after from that is in a file. At the end of the table the
 // number is Next and the view is empty. The caller holds mu.
 func (t *Table) viewFrom(from int64) (int64, mappedfile.View, error) {
-	for from = max(from, t.first()); from < t.next(); {
-		v, err := t.files.ViewFrom(from * RecordSize)
-		if err == nil && len(v.Bytes()) >= RecordSize {
-			return from, v, nil
-		}
-		v.Release()
-		if err != nil && !errors.Is(err, mappedfile.ErrOutOfRange) {
-			return from, mappedfile.View{}, err
-		}
-		from = t.files.AfterGap(from, t.next())
-	}
-	return t.next(), mappedfile.View{}, nil
+	return t.files.ViewNext(max(from, t.first()), t.next())
 }
 
 // load reads the next unknown records and adds the open ones to the set.
@@ -250,30 +219,32 @@ func (t *Table) loadLocked() error {
 		return nil
 	}
 	defer v.Release()
-	before := t.set.damaged
+	damaged := 0
 	n := min(int64(len(v.Bytes()))/RecordSize, loadStep, t.set.tail-from)
 	err = mappedfile.Guard(v.File(), func() error {
-		t.addOpen(from, v.Bytes()[:n*RecordSize])
+		damaged = t.addOpen(from, v.Bytes()[:n*RecordSize])
 		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("look for open transactions: %w", err)
 	}
 	t.set.loaded = from + n
-	if bad := t.set.damaged - before; bad > 0 {
-		t.opts.Logger.Warn("impossible transaction records", "file", v.File(), "records", bad)
+	if damaged > 0 {
+		t.files.Logger.Warn("impossible transaction records", "file", v.File(), "records", damaged)
 	}
 	return nil
 }
 
-// addOpen adds the open transactions among the records in b to the set. From is the number of the first record.
-func (t *Table) addOpen(from int64, b []byte) {
+// addOpen adds the open transactions among the records in b to the set. From is the number of the first record. It returns
+// the number of impossible records.
+func (t *Table) addOpen(from int64, b []byte) (damaged int) {
 	for i := int64(0); len(b) >= RecordSize; i, b = i+1, b[RecordSize:] {
 		r := decode(b)
 		if !r.possible() {
-			t.set.damaged++
+			damaged++
 		} else if r.State == Prepared {
 			t.set.add(from+i, r.CommitOffset)
 		}
 	}
+	return damaged
 }

@@ -131,7 +131,7 @@ func (s *Store) Abandon() error {
 	}
 	errs := []error{s.compactor.Close(), s.tiered.Close(), s.log.Abandon(), s.queues.Abandon()}
 	if s.index != nil {
-		errs = append(errs, s.index.Abandon())
+		errs = append(errs, s.index.Close())
 	}
 	if s.tx != nil {
 		errs = append(errs, s.tx.States.Abandon(), s.tx.Redo.Abandon())

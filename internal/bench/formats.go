@@ -138,7 +138,7 @@ func indexCases(o *Options) []Case {
 		}
 		for range fill {
 			if err := one(); err != nil {
-				return nil, nil, errors.Join(err, x.Abandon())
+				return nil, nil, errors.Join(err, x.Close())
 			}
 		}
 		return x, one, nil
@@ -149,7 +149,7 @@ func indexCases(o *Options) []Case {
 			if err != nil {
 				return nil, err
 			}
-			return &Run{Step: repeat(one), Close: x.Abandon}, nil
+			return &Run{Step: repeat(one), Close: x.Close}, nil
 		})},
 		{Name: fmt.Sprintf("index/op=query/keys=%d", keys), Ops: 1, open: onFiles(func(_ context.Context, dir folder) (*Run, error) {
 			x, _, err := put(dir, keys)
@@ -158,7 +158,7 @@ func indexCases(o *Options) []Case {
 			}
 			var w Workload
 			state := uint64(3)
-			return &Run{Close: x.Abandon, Step: func(int) error {
+			return &Run{Close: x.Close, Step: func(int) error {
 				state = state*6364136223846793005 + 1442695040888963407
 				for _, err := range x.Query("Bench", w.Key(int64(state>>33)%keys), 0, 1<<62) {
 					return err

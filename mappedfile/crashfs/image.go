@@ -196,10 +196,8 @@ type Image struct {
 // Images yields at most limit states of the disk. If there are no more than that, it yields all of them, with torn pages
 // torn in the middle. Otherwise it yields the oldest and the newest state, those that differ from one of these in one
 // point, and then random ones.
-func (c *FS) Images(limit int) iter.Seq[Image] { return c.Snapshot().Images(limit) }
-
-// Images is like [FS.Images].
-func (s *Snapshot) Images(limit int) iter.Seq[Image] {
+func (c *FS) Images(limit int) iter.Seq[Image] {
+	s := c.Snapshot()
 	return func(yield func(Image) bool) {
 		for choice := range s.choices(limit) {
 			limit--
@@ -210,8 +208,8 @@ func (s *Snapshot) Images(limit int) iter.Seq[Image] {
 	}
 }
 
-// Count returns the number of states that Images would yield without a limit. It stops counting at most.
-func (s *Snapshot) Count(most int) int {
+// count returns the number of states that Images would yield without a limit. It stops counting at most.
+func (s *Snapshot) count(most int) int {
 	n := 1
 	for _, p := range s.points {
 		n *= len(p.options)
@@ -223,7 +221,7 @@ func (s *Snapshot) Count(most int) int {
 }
 
 func (s *Snapshot) choices(limit int) iter.Seq[[]int] {
-	if s.Count(limit+1) <= limit {
+	if s.count(limit+1) <= limit {
 		return s.every
 	}
 	return func(yield func([]int) bool) {

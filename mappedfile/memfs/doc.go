@@ -6,7 +6,6 @@
 // It is stricter than a real system in order to find bugs: a file that is mapped can neither be cut below the mapped part
 // nor grow, an unmapped mapping has no bytes, and [FS.Unreserved] lists the pages that were written through a mapping
 // without being reserved before. On a full disk such a write would kill the process. [FS.Limit] makes the disk full.
-// [WithRules] adds the restrictions of macOS and Windows.
 //
 //	store, err := rocketstore.Open("", &rocketstore.Options{
 //		FS: memfs.New(), SegmentSize: 1 << 20, QueueSegmentSize: 20_000, IndexSlots: 1_000, IndexEntries: 4_000,

@@ -196,6 +196,9 @@ func (m *FS) SyncDir(name string) error {
 // SyncAll does nothing.
 func (m *FS) SyncAll() error { return nil }
 
+// PinsOpenFiles returns false on every operating system: an open file can be removed.
+func (m *FS) PinsOpenFiles() bool { return false }
+
 // Lock takes the writer's lock and creates the file.
 func (m *FS) Lock(name string) (io.Closer, error) {
 	f, err := m.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)

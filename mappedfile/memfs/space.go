@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 const page = 4096
@@ -53,7 +55,7 @@ func (i *inode) unreserved(name string) []string {
 	defer i.mu.RUnlock()
 	var found []string
 	for off := 0; off < len(i.data); off += page {
-		if !i.has(int64(off/page)) && slices.ContainsFunc(i.data[off:min(off+page, len(i.data))], func(c byte) bool { return c != 0 }) {
+		if !i.has(int64(off/page)) && !mappedfile.AllZero(i.data[off:min(off+page, len(i.data))]) {
 			found = append(found, fmt.Sprintf("%s: %d", name, off))
 		}
 	}

@@ -43,7 +43,7 @@ func newBusyStore(t *testing.T) *busyStore {
 	s.Index, errs[2] = index.Open(s.disk, "index", &index.Options{Slots: 4, Entries: 16})
 	s.Tx.Redo, errs[3] = redolog.Open(s.disk, derive.RedoLogDir, &redolog.Options{SegmentSize: 400})
 	require.NoError(t, errors.Join(errs[:]...))
-	t.Cleanup(func() { _ = errors.Join(s.Log.Abandon(), s.Index.Abandon(), s.Tx.Redo.Abandon(), queues.Abandon()) })
+	t.Cleanup(func() { _ = errors.Join(s.Log.Abandon(), s.Index.Close(), s.Tx.Redo.Abandon(), queues.Abandon()) })
 	s.add()
 	return s
 }

@@ -18,7 +18,7 @@ type Counter struct {
 // dispatched, and dispatch may go on meanwhile. logEnd returns the present end of the log.
 func (c *Counter) Before(table *consumequeue.Table, physical int64, logEnd func() int64) (sum int64, err error) {
 	if c.counted == nil || physical < c.physical {
-		c.counted = make(map[*consumequeue.Queue]int64, table.Stats().Queues)
+		c.counted = make(map[*consumequeue.Queue]int64, table.Len())
 	}
 	c.physical = physical
 	maps.DeleteFunc(c.counted, func(q *consumequeue.Queue, _ int64) bool { return q.Removed() })

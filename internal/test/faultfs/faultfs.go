@@ -1,5 +1,5 @@
-// Package faultfs wraps a [mappedfile.FS] with a hook that can fail, block, delay, change or count its calls. Only tests
-// import it.
+// Package faultfs wraps a [mappedfile.FS] with a hook that can fail, block, delay, change or count its calls.
+// [WithRules] adds the restrictions of macOS and Windows. Only tests import it.
 //
 // The wrapper hides the optional methods of the file layer and of its files, such as SyncAll and Fd. To offer one, embed
 // the wrapper in a type that has it.

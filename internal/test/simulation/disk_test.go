@@ -16,9 +16,9 @@ import (
 	"testing/fstest"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
-	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
 // death is the way in which a process has ended.
@@ -57,7 +57,7 @@ type harm struct {
 type disk struct {
 	mu      sync.Mutex // held during each call
 	power   *crashfs.FS
-	rules   memfs.Rules
+	rules   faultfs.Rules
 	ruled   mappedfile.FS // power with the rules; see files
 	room    *room         // nil for the disk of a second store
 	boot    int           // 0: unknown

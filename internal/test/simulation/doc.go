@@ -46,7 +46,7 @@
 // of its log: -sim.from=1 -sim.stride=2. That group must receive each message that is stored after the next opening.
 // The seeds in earlyMeetings lack these operations. loseQueues names the two losses that it leaves out.
 //
-// Of 23 seeds, two have the file rules of Windows and one those of macOS; see memfs.Rules. -sim.windows gives the former to all.
+// Of 23 seeds, two have the file rules of Windows and one those of macOS; see faultfs.Rules. -sim.windows gives the former to all.
 //
 // Some steps give the closed store to package agreement. All its ways to ask, to copy and to cut must then agree. The slow ways
 // take turns, unless -sim.allways is set.

@@ -8,26 +8,26 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 var allWindows = flag.Bool("sim.windows", false, "give every history the file rules of Windows")
 
 // systemOf returns the rules of the disk of a seed: those of Windows, macOS or Linux.
-func systemOf(seed uint64) memfs.Rules {
+func systemOf(seed uint64) faultfs.Rules {
 	windows := *allWindows || seed%23 == 6 || seed%23 == 16
-	return memfs.Rules{IgnoreCase: windows || seed%23 == 12, WindowsNames: windows, PinOpenFiles: windows}
+	return faultfs.Rules{IgnoreCase: windows || seed%23 == 12, WindowsNames: windows, PinOpenFiles: windows}
 }
 
 // files returns power as the store sees it. The caller holds mu.
 func (d *disk) files() mappedfile.FS {
-	if d.rules == (memfs.Rules{}) {
+	if d.rules == (faultfs.Rules{}) {
 		return d.power
 	}
 	if d.ruled == nil {
-		d.ruled = memfs.WithRules(d.power, d.rules)
+		d.ruled = faultfs.WithRules(d.power, d.rules)
 	}
 	return d.ruled
 }

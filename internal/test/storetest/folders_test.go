@@ -25,6 +25,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/sys/invariant"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
@@ -40,7 +41,7 @@ import (
 const twinsText = "differ only in letter case"
 
 func likeWindows() mappedfile.FS {
-	return memfs.WithRules(memfs.New(), memfs.Rules{IgnoreCase: true, WindowsNames: true, PinOpenFiles: true})
+	return faultfs.WithRules(memfs.New(), faultfs.Rules{IgnoreCase: true, WindowsNames: true, PinOpenFiles: true})
 }
 
 // onWindowsRules runs a test on a real directory of Windows, or elsewhere on a simulated one.
@@ -166,7 +167,7 @@ func (c composingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 }
 
 func TestALightQueueInAnotherUnicodeFormIsRefused(t *testing.T) {
-	s := open(t, "", heldOn(composingFS{memfs.WithRules(memfs.New(), memfs.Rules{IgnoreCase: true})}))
+	s := open(t, "", heldOn(composingFS{faultfs.WithRules(memfs.New(), faultfs.Rules{IgnoreCase: true})}))
 	use := usesOfAName(t)["light queue"]
 	require.NoError(t, (*assembly.Store)(s).LimitDispatch(0))
 	require.NoError(t, use(s, "café"))
@@ -310,7 +311,7 @@ func TestAFolderWithAForbiddenNameIsNamedAndReadFromTheLog(t *testing.T) {
 	s, original := storeFromLinux(t)
 	fillSegmentsOf(t, s)
 	require.NoError(t, s.Close(t.Context()))
-	o := heldOn(memfs.WithRules(original, memfs.Rules{WindowsNames: true}))
+	o := heldOn(faultfs.WithRules(original, faultfs.Rules{WindowsNames: true}))
 
 	require.Equal(t, []string{"error: topic without a folder: consumequeue/x|y"}, faultsIn(t, o.FS))
 	_, err := rocketstore.Open("", o)

@@ -46,7 +46,12 @@ func TestRealStoresLoseEveryCopyAndNothingElse(t *testing.T) {
 			x, err := index.Open(fsys, "index", &index.Options{Slots: shape.Slots, Entries: shape.Entries, ReadOnly: true})
 			require.NoError(t, err)
 			defer x.Close()
-			require.Empty(t, slices.Collect(x.Check()))
+			for _, f := range x.Files() {
+				stored := golden.ReadFile(t, fsys, "index/"+f.Name)
+				d, err := index.ScanFile(f.Name, strings.NewReader(stored), int64(len(stored)), shape.Slots)
+				require.NoError(t, err)
+				require.Empty(t, slices.Collect(d.Check()))
+			}
 			var want []int
 			after := logOf(t, os.DirFS(dir))
 			for i, r := range before {

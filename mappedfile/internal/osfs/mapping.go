@@ -18,12 +18,10 @@ type Advice int
 // The hints, modelled on madvise(2).
 const (
 	Normal Advice = iota
-	Sequential
 	Random
 	WillNeed
 	DontNeed
 	Populate // fault the pages in for writing
-	Pin      // keep the pages in memory
 )
 
 // Map maps the first size bytes. The mapping stays valid after the file is closed.

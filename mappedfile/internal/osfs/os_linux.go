@@ -52,8 +52,6 @@ func SetReadAhead(fd uintptr, on bool) {
 func advise(b []byte, a Advice) error {
 	flag := unix.MADV_NORMAL
 	switch a {
-	case Sequential:
-		flag = unix.MADV_SEQUENTIAL
 	case Random:
 		flag = unix.MADV_RANDOM
 	case WillNeed:
@@ -62,8 +60,6 @@ func advise(b []byte, a Advice) error {
 		flag = unix.MADV_DONTNEED
 	case Populate:
 		flag = unix.MADV_POPULATE_WRITE
-	case Pin:
-		return unix.Mlock(b)
 	}
 	return retry(func() error { return madviseOnce(b, flag) })
 }

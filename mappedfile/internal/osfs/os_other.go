@@ -7,8 +7,6 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/edsrzf/mmap-go"
-
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 )
@@ -41,13 +39,8 @@ func syncFileSystem(*os.File) error { return ErrNoSyncAll }
 // SetReadAhead is not available here.
 func SetReadAhead(uintptr, bool) {}
 
-// advise supports only [Pin] here.
-func advise(b []byte, a Advice) error {
-	if a == Pin {
-		return mmap.MMap(b).Lock()
-	}
-	return nil
-}
+// advise is not available here.
+func advise([]byte, Advice) error { return nil }
 
 // lockFolder is not available here.
 func lockFolder(*os.File) error { return nil }

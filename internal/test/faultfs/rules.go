@@ -1,4 +1,4 @@
-package memfs
+package faultfs
 
 import (
 	"io"
@@ -24,13 +24,10 @@ type Rules struct {
 	PinOpenFiles bool
 }
 
-// WithRules adds rules to a file layer, such as an [FS] or a crashfs above one. They bind only the calls through the result.
+// WithRules adds rules to a file layer, such as a memfs or a crashfs above one. They bind only the calls through the result.
 func WithRules(fsys mappedfile.FS, r Rules) mappedfile.FS {
 	return &ruled{inner: fsys, rules: r, users: map[string]int{}}
 }
-
-// PinsOpenFiles returns false on every operating system; see [Rules].
-func (m *FS) PinsOpenFiles() bool { return false }
 
 type ruled struct {
 	inner mappedfile.FS
@@ -56,15 +53,20 @@ func (r *ruled) with(op, name string, do func(stored string) error) error {
 }
 
 func (r *ruled) resolve(op, name string) (string, error) {
-	parts, err := split(op, name)
-	stored := "."
-	for _, part := range parts {
+	clean, stored := path.Clean(name), "."
+	if !fs.ValidPath(clean) {
+		return "", &fs.PathError{Op: op, Path: name, Err: fs.ErrInvalid}
+	}
+	if clean == "." {
+		return stored, nil
+	}
+	for part := range strings.SplitSeq(clean, "/") {
 		if r.rules.WindowsNames && folders.ForbiddenOnWindows(part) != "" {
-			return "", pathError(op, name, fs.ErrInvalid)
+			return "", &fs.PathError{Op: op, Path: name, Err: fs.ErrInvalid}
 		}
 		stored = path.Join(stored, r.spelling(stored, part))
 	}
-	return stored, err
+	return stored, nil
 }
 
 func (r *ruled) spelling(dir, name string) string {
@@ -88,7 +90,7 @@ func (r *ruled) checkUsers(op, stored string, allowed int) error {
 	for name, n := range r.users {
 		affected := name == stored || strings.HasPrefix(name, stored+"/")
 		if affected && n > allowed {
-			return pathError(op, name, inuse.Err)
+			return &fs.PathError{Op: op, Path: name, Err: inuse.Err}
 		}
 	}
 	return nil

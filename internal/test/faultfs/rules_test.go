@@ -1,4 +1,4 @@
-package memfs_test
+package faultfs_test
 
 import (
 	"io/fs"
@@ -8,12 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
 func TestNamesWithoutCaseKeepTheirFirstSpelling(t *testing.T) {
-	m := memfs.WithRules(memfs.New(), memfs.Rules{IgnoreCase: true})
+	m := faultfs.WithRules(memfs.New(), faultfs.Rules{IgnoreCase: true})
 	require.NoError(t, m.MkdirAll("Orders/0", 0o750))
 	require.NoError(t, m.MkdirAll("orders/1", 0o750))
 	top, err := m.ReadDir(".")
@@ -26,7 +27,7 @@ func TestNamesWithoutCaseKeepTheirFirstSpelling(t *testing.T) {
 }
 
 func TestWindowsNamesAreRefused(t *testing.T) {
-	m := memfs.WithRules(memfs.New(), memfs.Rules{WindowsNames: true})
+	m := faultfs.WithRules(memfs.New(), faultfs.Rules{WindowsNames: true})
 	for _, name := range []string{"a|b", "x/NUL/y", "nul.txt", "Com1", "LPT²", "a:b", "a.", "a ", "a*"} {
 		require.ErrorIs(t, m.MkdirAll(name, 0o750), fs.ErrInvalid, name)
 	}
@@ -39,7 +40,7 @@ func TestAnOpenOrMappedFileIsPinned(t *testing.T) {
 	files := memfs.New()
 	require.NoError(t, files.WriteFile("d/f", make([]byte, 100)))
 	require.NoError(t, files.WriteFile("d/f2", nil))
-	m := memfs.WithRules(files, memfs.Rules{PinOpenFiles: true})
+	m := faultfs.WithRules(files, faultfs.Rules{PinOpenFiles: true})
 	requirePinned := func() {
 		other, err := m.OpenFile("d/f", os.O_RDWR, 0)
 		require.NoError(t, err)
