@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/forensics/unitfile"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
@@ -33,7 +32,7 @@ func (c *checker) checkArchives(ctx context.Context, spans map[names.Queue]queue
 	c.stats.Compacted, c.stats.Tiered = compacted.Records, uploaded.Records
 	for _, res := range []audit.Result{compacted, uploaded} {
 		for n, archived := range res.Spans {
-			key := (names.Queue{Topic: n.Topic, ID: n.QueueID})
+			key := names.Queue{Topic: n.Topic, ID: n.QueueID}
 			if spans != nil {
 				s := spans[key]
 				s.first, s.end = min(s.first, archived.First), max(s.end, archived.End)
@@ -93,11 +92,8 @@ func (s *auditedStore) Close() {
 	s.units.Close()
 }
 
-func (s *auditedStore) QueueIDs(topic string) (ids []int32) {
-	queues, _, _ := s.dir.QueueTree(derive.QueueDir, read.QueueFilter{Topic: topic}, finding.Ignore)
-	for _, q := range queues {
-		ids = append(ids, q.QueueID)
-	}
+func (s *auditedStore) QueueIDs(topic string) []int32 {
+	ids, _ := s.dir.QueueIDs(topic)
 	return ids
 }
 

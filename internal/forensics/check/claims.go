@@ -16,7 +16,6 @@ func (c *queueChecker) compareClaim(p derive.Placement) error {
 	if !derive.IsForeignClaim(&r.Record, &p) {
 		return c.compareUnit(r, p)
 	}
-	f := finding.Finding{Kind: finding.ForeignClaim, Severity: finding.Info, From: p.QueueOffset, To: p.QueueOffset + 1}
 	effect := "the queue ignores that"
 	if q := c.find(p.Topic, p.QueueID); q != nil && derive.InRange(p.QueueOffset) {
 		u, ok, err := q.units.Unit(p.QueueOffset)
@@ -27,9 +26,9 @@ func (c *queueChecker) compareClaim(p derive.Placement) error {
 			effect, q.claimedEnd = "only RocketMQ serves it there", max(q.claimedEnd, p.QueueOffset+1)
 		}
 	}
-	f.File, f.Offset = read.PlaceOf(r)
-	f.Text = fmt.Sprintf("the record of topic %s from %v claims queue offset %d of %.127q/%d with %s; %s",
+	f := r.Finding(finding.ForeignClaim, finding.Info, "the record of topic %s from %v claims queue offset %d of %.127q/%d with %s; %s",
 		r.Topic, r.BornHost, p.QueueOffset, p.Topic, p.QueueID, message.PropertyMultiQueueOffset, effect)
+	f.From, f.To = p.QueueOffset, p.QueueOffset+1
 	c.out.report(f)
 	return nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // indexChecker compares the key index with the log. Entries are in log order, so both are read once.
@@ -178,9 +177,7 @@ func (c *indexChecker) record(r *read.LogRecord, unique, keys []byte) error {
 	case len(c.want) > 0:
 		return c.addMissing(r)
 	}
-	if c.missing != nil {
-		c.closeMissing()
-	}
+	c.closeMissing()
 	return nil
 }
 
@@ -212,13 +209,7 @@ func (c *indexChecker) hashKeys(topic, unique, keys []byte) {
 	if len(unique) > 0 {
 		c.want = append(c.want, message.HashMore(base, unique))
 	}
-	for len(keys) > 0 {
-		k := keys
-		if i := bytes.IndexByte(keys, ' '); i >= 0 {
-			k, keys = keys[:i], keys[i+1:]
-		} else {
-			keys = nil
-		}
+	for k := range bytes.SplitSeq(keys, []byte(" ")) {
 		if len(k) > 0 {
 			c.want = append(c.want, message.HashMore(base, k))
 		}
@@ -371,11 +362,9 @@ func (c *indexChecker) finish(ctx context.Context) error {
 
 // severityOfLag returns the severity of the records after the last entry.
 func (c *indexChecker) severityOfLag(m *absence) finding.Severity {
-	if c.files == 0 {
-		p, _, _ := recovery.ReadCheckpoint(c.dir.Mapped()) // an unreadable one shows no index
-		if p.Index == 0 || !c.log.afterRocketMQ() {
-			return finding.Info // the index may be switched off
-		}
+	indexedByRocketMQ := func() bool { return c.dir.Checkpoint().Index != 0 && c.log.afterRocketMQ() }
+	if c.files == 0 && !indexedByRocketMQ() {
+		return finding.Info // the index may be switched off
 	}
 	return c.log.lagSeverity(m.File)
 }

@@ -241,14 +241,10 @@ func (c *indexChecker) checkHeader(x *checkedIndexFile, f *storefs.File) error {
 // checkUncounted looks for an entry after the last one that the header counts.
 func (c *indexChecker) checkUncounted(x *checkedIndexFile, f *storefs.File) error {
 	next := x.header.Keys() + 1
-	if next <= 0 || next >= x.shape.Entries {
+	if next <= 0 {
 		return nil
 	}
-	var b [index.EntrySize]byte
-	if _, err := f.ReadAt(b[:], x.pos(next)); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if e, err := index.DecodeEntry(b[:]); err != nil || e == (index.Entry{}) || !c.log.stats.Clean {
+	if there, err := c.entryExists(x, f, next); !there || !c.log.stats.Clean {
 		return err
 	}
 	c.out.report(finding.Finding{

@@ -9,7 +9,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // checkedLog is what a check has learned about the commit log so far. The other parts use it to examine pointers that
@@ -73,8 +72,8 @@ func (l *checkedLog) isReplayed(file string) bool { return path.Base(file) >= l.
 
 // firstReplayed returns the name of the last segment whose first record the checkpoint covers, or "".
 func (l *checkedLog) firstReplayed() string {
-	p, _, _ := recovery.ReadCheckpoint(l.dir.Mapped()) // an unreadable one covers nothing
-	segs, _, _ := l.dir.Segments(finding.Ignore)       // the scan has reported a failure
+	p := l.dir.Checkpoint()
+	segs, _, _ := l.dir.Segments(finding.Ignore) // the scan has reported a failure
 	for _, s := range slices.Backward(segs) {
 		if r, _ := l.recordAt(s.Start); r != nil && r.StoreTimestamp <= min(p.Physic, p.Logics) {
 			return path.Base(s.File)
@@ -103,11 +102,4 @@ func (l *checkedLog) hasBlankAt(off int64) bool {
 }
 
 // inDamage reports whether a physical offset lies in a damaged range.
-func (l *checkedLog) inDamage(off int64) bool {
-	for _, f := range l.damaged {
-		if f.From <= off && off < f.To {
-			return true
-		}
-	}
-	return false
-}
+func (l *checkedLog) inDamage(off int64) bool { return finding.InRanges(l.damaged, off) }

@@ -30,7 +30,7 @@ func (c *checker) checkBatch(r *read.LogRecord) (unfinished bool, err error) {
 	case !batchlog.IsHead(&r.Record):
 		f.Text = fmt.Sprintf("the record at %d has the topic %s, but is neither a head nor a note", r.PhysicalOffset, names.BatchTopic)
 	case b.State == read.BatchUnfinished:
-		f = read.UnfinishedFinding(b, c.stats.lagSeverity(), "opening the store for writing cuts it")
+		f = read.UnfinishedFinding(r, b, c.stats.lagSeverity(), "opening the store for writing cuts it")
 		if !c.stats.Clean {
 			f.Text += ", unless a running writer finishes it"
 		}
@@ -50,9 +50,7 @@ func (c *checker) checkDoneList(r *read.LogRecord) {
 		return
 	}
 	if err := new(timerindex.DoneList).Decode(r.Body); err != nil {
-		f := finding.Finding{Kind: finding.BadTimerNote, Severity: finding.Warning, Text: fmt.Sprintf("the record at %d: %v", r.PhysicalOffset, err)}
-		f.File, f.Offset = read.PlaceOf(r)
-		c.out.report(f)
+		c.out.report(r.Finding(finding.BadTimerNote, finding.Warning, "the record at %d: %v", r.PhysicalOffset, err))
 	}
 }
 

@@ -182,8 +182,8 @@ func (c *queueChecker) checkStrayBatch(u read.QueueUnit) error {
 		f.Text = fmt.Sprintf("unit %d of batch queue %s/%d points to %d, where no record of this queue starts", u.Index, u.Topic, u.QueueID, at)
 	}
 	if f.Kind != finding.WrongUnit && c.log.complete {
-		b := u.Batch
-		c.countDestroyed(names.Queue{Topic: u.Topic, ID: u.QueueID}, b.BaseOffset, b.BaseOffset+int64(b.BatchSize), u.Unit)
+		from, end := u.Offsets()
+		c.countDestroyed(names.Queue{Topic: u.Topic, ID: u.QueueID}, from, end, u.Unit)
 	}
 	c.out.report(f)
 	return nil

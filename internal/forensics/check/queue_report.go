@@ -127,23 +127,22 @@ func (c *queueChecker) checkpointCoversQueues() bool {
 // finishQueue reports the unmatched records and units of one queue.
 func (c *queueChecker) finishQueue(ctx context.Context, q *checkedQueue) error {
 	c.reportRecreated(q)
-	if a := q.before; a != nil {
-		c.out.report(c.atUnit(q, a.From, finding.Finding{
-			Kind: finding.MissingUnits, Severity: finding.Error, From: a.From, To: a.To,
-			Text: fmt.Sprintf("the log has %s of %s before the queue's first file; the first is in %s at %d", finding.Count(a.Records, "record", "records"), read.QueueName(q.QueueFiles), a.File, a.Offset),
-		}))
+	lacking := func(a *absence, kind finding.Kind, severity finding.Severity, how string) finding.Finding {
+		return c.atUnit(q, a.From, finding.Finding{
+			Kind: kind, Severity: severity, From: a.From, To: a.To,
+			Text: fmt.Sprintf("the log has %s of %s %s; the first is in %s at %d", finding.Count(a.Records, "record", "records"), q.name(), how, a.File, a.Offset),
+		})
 	}
-	if a := q.blank; a != nil {
-		c.out.report(c.atUnit(q, a.From, finding.Finding{
-			Kind: finding.MissingUnits, Severity: finding.Error, From: a.From, To: a.To, Found: "a filler",
-			Text: fmt.Sprintf("the log has %s of %s with a filler instead of a unit; the first is in %s at %d", finding.Count(a.Records, "record", "records"), read.QueueName(q.QueueFiles), a.File, a.Offset),
-		}))
+	if q.before != nil {
+		c.out.report(lacking(q.before, finding.MissingUnits, finding.Error, "before the queue's first file"))
 	}
-	if a := q.late; a != nil {
-		c.reportLag(q.name(), c.atUnit(q, a.From, finding.Finding{
-			Kind: finding.QueueBehind, Severity: c.log.lagSeverity(a.File), From: a.From, To: a.To,
-			Text: fmt.Sprintf("the log has %s of %s after the last unit; the first is in %s at %d", finding.Count(a.Records, "record", "records"), read.QueueName(q.QueueFiles), a.File, a.Offset),
-		}))
+	if q.blank != nil {
+		f := lacking(q.blank, finding.MissingUnits, finding.Error, "with a filler instead of a unit")
+		f.Found = "a filler"
+		c.out.report(f)
+	}
+	if q.late != nil {
+		c.reportLag(q.name(), lacking(q.late, finding.QueueBehind, c.log.lagSeverity(q.late.File), "after the last unit"))
 	}
 	if q.batch != nil {
 		return q.batch.drain()

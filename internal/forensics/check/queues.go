@@ -275,11 +275,9 @@ func (c *queueChecker) belongs(q *checkedQueue, index int64, u consumequeue.Unit
 
 func (c *queueChecker) reportDuplicate(r *read.LogRecord, q *checkedQueue, index int64) {
 	c.countNotQueued(q, index)
-	file, off := read.PlaceOf(r)
-	c.out.report(finding.Finding{
-		Kind: finding.OffsetTwice, Severity: finding.Warning, File: file, Offset: off, From: index, To: index + 1,
-		Text: fmt.Sprintf("the record claims queue offset %d of %s, which another record has", index, read.QueueName(q.QueueFiles)),
-	})
+	f := r.Finding(finding.OffsetTwice, finding.Warning, "the record claims queue offset %d of %s, which another record has", index, q.name())
+	f.From, f.To = index, index+1
+	c.out.report(f)
 }
 
 // addAbsent counts a record whose queue has no files.

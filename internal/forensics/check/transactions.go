@@ -173,11 +173,9 @@ func (c *transactionChecker) matchEnd(r *read.LogRecord, tx message.SysFlag) err
 	}
 	if rec == nil || rec.SysFlag.Transaction() != message.FlagPrepared {
 		if !c.log.inDamage(at) {
-			file, off := read.PlaceOf(r)
-			c.out.report(finding.Finding{
-				Kind: finding.Orphan, Severity: finding.Warning, File: file, Offset: off, Expected: "a prepared message at " + finding.Decimal(at),
-				Text: fmt.Sprintf("the record ends a transaction at %d, where no prepared message starts", at),
-			})
+			f := r.Finding(finding.Orphan, finding.Warning, "the record ends a transaction at %d, where no prepared message starts", at)
+			f.Expected = "a prepared message at " + finding.Decimal(at)
+			c.out.report(f)
 		}
 		return nil
 	}
@@ -218,10 +216,9 @@ func (c *transactionChecker) compareRedo(r *read.LogRecord) error {
 			Expected: transactions.RedoText(want), Found: transactions.RedoText(u.Unit),
 			Text: fmt.Sprintf("unit %d of the redo log does not match its record at %d", u.Index, r.PhysicalOffset),
 		}
-		switch {
-		case u.Size != want.Size:
+		if u.Size != want.Size {
 			f.Offset += 8
-		default:
+		} else {
 			f.Offset += 12
 		}
 		c.out.report(f)

@@ -172,7 +172,7 @@ func bucketOf(i *item) uint64 {
 // fingerprints computes the fingerprints of a structure.
 func fingerprints(ctx context.Context, d *read.Dir, s structure) (*prints, error) {
 	p := &prints{queues: make(map[string]*Fingerprint)}
-	return p, s.items(ctx, d, func(i item) error {
+	return p, s.items(ctx, d, func(i item) {
 		f := p.queues[i.queue]
 		if f == nil {
 			f = &Fingerprint{Queue: i.queue, First: i.number}
@@ -186,7 +186,6 @@ func fingerprints(ctx context.Context, d *read.Dir, s structure) (*prints, error
 		if !isArchiveFile(i.file) {
 			p.last = i
 		}
-		return nil
 	})
 }
 
@@ -204,21 +203,15 @@ func (d *differ) compare(ctx context.Context, s structure) error {
 	if s.name == logMessages {
 		d.last = [2]item{here.last, there.last}
 	}
-	names := make(map[string]bool)
-	for name := range here.queues {
-		names[name] = true
-	}
-	for name := range there.queues {
-		names[name] = true
-	}
+	both := maps.Clone(here.queues)
+	maps.Copy(both, there.queues)
 	differ := make(map[string]bool)
-	for _, name := range slices.Sorted(maps.Keys(names)) {
+	for _, name := range slices.Sorted(maps.Keys(both)) {
 		pair := [2]Fingerprint{{Queue: name}, {Queue: name}}
-		if f := here.queues[name]; f != nil {
-			pair[0] = *f
-		}
-		if f := there.queues[name]; f != nil {
-			pair[1] = *f
+		for side, p := range []*prints{here, there} {
+			if f := p.queues[name]; f != nil {
+				pair[side] = *f
+			}
 		}
 		if pair[0] == pair[1] {
 			d.out.Equal++
@@ -309,7 +302,7 @@ func byPlace(a, b item) int {
 
 // suspects returns the items that may differ, sorted. More counts those beyond maxDiffItems.
 func suspects(ctx context.Context, d *read.Dir, s structure, suspect func(*item) bool) (found []item, more int64, err error) {
-	err = s.items(ctx, d, func(i item) error {
+	err = s.items(ctx, d, func(i item) {
 		switch {
 		case !suspect(&i):
 		case len(found) == maxDiffItems:
@@ -317,7 +310,6 @@ func suspects(ctx context.Context, d *read.Dir, s structure, suspect func(*item)
 		default:
 			found = append(found, i)
 		}
-		return nil
 	})
 	slices.SortFunc(found, func(a, b item) int { return cmp.Or(byPlace(a, b), cmp.Compare(a.hash, b.hash)) })
 	return found, more, err

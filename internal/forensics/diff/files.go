@@ -45,6 +45,8 @@ const (
 	maxValuesInText = 3
 )
 
+var sideNames = [2]string{"first", "second"}
+
 // configFiles lists the JSON files under config, except those that only rocketstore writes.
 func configFiles(d *read.Dir) ([]string, error) {
 	entries, err := d.List(derive.ConfigDir)
@@ -99,17 +101,14 @@ func (d *differ) configFile(name string, here, there bool) {
 		d.addFile(f, File{File: name, Only: "second"})
 		return
 	}
-	first, err := d.a.ReadConfig(name)
-	if err != nil {
-		f.Kind, f.Severity, f.Text = finding.Unreadable, finding.Error, "in the first: "+err.Error()
-		d.addFile(f, File{File: name})
-		return
-	}
-	second, err := d.b.ReadConfig(name)
-	if err != nil {
-		f.Kind, f.Severity, f.Text = finding.Unreadable, finding.Error, "in the second: "+err.Error()
-		d.addFile(f, File{File: name})
-		return
+	first, firstErr := d.a.ReadConfig(name)
+	second, secondErr := d.b.ReadConfig(name)
+	for i, err := range []error{firstErr, secondErr} {
+		if err != nil {
+			f.Kind, f.Severity, f.Text = finding.Unreadable, finding.Error, "in the "+sideNames[i]+": "+err.Error()
+			d.addFile(f, File{File: name})
+			return
+		}
 	}
 	if bytes.Equal(first, second) {
 		return
@@ -167,19 +166,14 @@ func (f *File) compare(left, right map[string]string) {
 
 // text names the first values that differ.
 func (f *File) text() string {
-	var b strings.Builder
-	b.WriteString(finding.Count(int64(f.Count), "value differs", "values differ"))
-	for i, v := range f.Values[:min(len(f.Values), maxValuesInText)] {
-		sep := ", "
-		if i == 0 {
-			sep = ": "
-		}
-		fmt.Fprintf(&b, "%s%s (%s, in the second %s)", sep, v.Path, cmp.Or(v.First, "missing"), cmp.Or(v.Second, "missing"))
+	var values []string
+	for _, v := range f.Values[:min(len(f.Values), maxValuesInText)] {
+		values = append(values, fmt.Sprintf("%s (%s, in the second %s)", v.Path, cmp.Or(v.First, "missing"), cmp.Or(v.Second, "missing")))
 	}
 	if more := f.Count - maxValuesInText; more > 0 {
-		fmt.Fprintf(&b, ", and %d more", more)
+		values = append(values, fmt.Sprintf("and %d more", more))
 	}
-	return b.String()
+	return finding.Count(int64(f.Count), "value differs", "values differ") + ": " + strings.Join(values, ", ")
 }
 
 // checkpoints compares the checkpoints, which usually differ.
@@ -191,7 +185,7 @@ func (d *differ) checkpoints() error {
 			return err
 		}
 		if f, ok := finding.OfCorruption(damaged, finding.BadFile); ok {
-			f.Severity, f.Text = finding.Warning, fmt.Sprintf("in the %s store: %s", []string{"first", "second"}[i], f.Text)
+			f.Severity, f.Text = finding.Warning, fmt.Sprintf("in the %s store: %s", sideNames[i], f.Text)
 			d.addFile(f, File{File: derive.CheckpointFile})
 			return nil
 		}

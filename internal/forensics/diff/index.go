@@ -24,7 +24,7 @@ func (i *item) matchKey() int64 {
 // indexEntries numbers the entries across all files, because two stores may split their files differently.
 // It skips repeated entries of one record: RocketMQ indexes the last record again after a restart.
 func indexEntries(places bool) structure {
-	return structure{"index entries", func(ctx context.Context, d *read.Dir, f func(item) error) error {
+	return structure{"index entries", func(ctx context.Context, d *read.Dir, f func(item)) error {
 		n, record := int64(0), int64(-1)
 		keys := make(map[int32]bool) // the key hashes of the record
 		for x, err := range indexfile.All(ctx, d.Tree, finding.Ignore) {
@@ -44,9 +44,7 @@ func indexEntries(places bool) structure {
 				}
 				keys[e.KeyHash] = true
 				i := item{indexItems, n, hashOf(int64(e.KeyHash), offsetIf(places, e.PhysicalOffset)), 20, x.File, indexfile.EntryPos(x.Shape, e.Number)}
-				if err := f(i); err != nil {
-					return err
-				}
+				f(i)
 				n++
 			}
 		}

@@ -30,7 +30,7 @@ type item struct {
 // structure is a comparable part of a store, such as its messages or its index.
 type structure struct {
 	name  string
-	items func(context.Context, *read.Dir, func(item) error) error
+	items func(context.Context, *read.Dir, func(item)) error
 	has   func(*read.Dir) bool
 }
 
@@ -41,7 +41,7 @@ const logMessages = "messages"
 func messages(report func(*read.Dir) func(finding.Finding)) structure {
 	var h xxhash.Digest
 	var head []byte
-	return structure{logMessages, func(ctx context.Context, d *read.Dir, f func(item) error) error {
+	return structure{logMessages, func(ctx context.Context, d *read.Dir, f func(item)) error {
 		for r, err := range find.WithArchived(ctx, d, d.Log(ctx, read.LogRange{}, report(d)), find.ArchiveOptions{}, report(d)) {
 			if err != nil {
 				return err
@@ -59,9 +59,7 @@ func messages(report func(*read.Dir) func(finding.Finding)) structure {
 			_, _ = h.Write(r.Body)
 			_, _ = h.Write(p)
 			file, offset := read.PlaceOf(&r)
-			if err := f(item{read.QueueOf(&r), r.QueueOffset, h.Sum64(), int64(r.Size), file, offset}); err != nil {
-				return err
-			}
+			f(item{read.QueueOf(&r), r.QueueOffset, h.Sum64(), int64(r.Size), file, offset})
 		}
 		return nil
 	}, func(d *read.Dir) bool { return d.HasLog() }}
@@ -93,7 +91,7 @@ func offsetIf(places bool, off int64) int64 {
 }
 
 func queueUnits(places bool) structure {
-	return structure{"queue units", func(ctx context.Context, d *read.Dir, f func(item) error) error {
+	return structure{"queue units", func(ctx context.Context, d *read.Dir, f func(item)) error {
 		for u, err := range d.Queues(ctx, read.QueueFilter{}, finding.Ignore) {
 			if err != nil {
 				return err
@@ -105,9 +103,7 @@ func queueUnits(places bool) structure {
 			if u.Batch != nil {
 				hash += hashOf(u.Batch.BaseOffset, int64(u.Batch.BatchSize), u.Batch.StoreTime)
 			}
-			if err := f(item{u.Topic + "/" + strconv.Itoa(int(u.QueueID)), u.Index, hash, int64(u.Size), u.File, u.Offset}); err != nil {
-				return err
-			}
+			f(item{u.Topic + "/" + strconv.Itoa(int(u.QueueID)), u.Index, hash, int64(u.Size), u.File, u.Offset})
 		}
 		return nil
 	}, func(d *read.Dir) bool { return d.Exists(derive.QueueDir) || d.Exists(derive.BatchQueueDir) }}
@@ -119,22 +115,20 @@ func hasTransactions(inLog bool) func(*read.Dir) bool {
 }
 
 func stateRecords(places, inLog bool) structure {
-	return structure{"state records", func(ctx context.Context, d *read.Dir, f func(item) error) error {
+	return structure{"state records", func(ctx context.Context, d *read.Dir, f func(item)) error {
 		for r, err := range transactions.StateTable(ctx, d, finding.Ignore) {
 			if err != nil {
 				return err
 			}
 			hash := hashOf(offsetIf(places, r.CommitOffset), int64(r.Size), int64(r.GroupHash), int64(r.State))
-			if err := f(item{"state table", r.Number, hash, 24, r.File, r.Offset}); err != nil {
-				return err
-			}
+			f(item{"state table", r.Number, hash, 24, r.File, r.Offset})
 		}
 		return nil
 	}, hasTransactions(inLog)}
 }
 
 func redoUnits(places, inLog bool) structure {
-	return structure{"redo units", func(ctx context.Context, d *read.Dir, f func(item) error) error {
+	return structure{"redo units", func(ctx context.Context, d *read.Dir, f func(item)) error {
 		for u, err := range transactions.RedoLog(ctx, d, finding.Ignore) {
 			if err != nil {
 				return err
@@ -143,9 +137,7 @@ func redoUnits(places, inLog bool) structure {
 			if at, ends := u.Resolves(); ends {
 				tags = offsetIf(places, at)
 			}
-			if err := f(item{"redo log", u.Index, hashOf(offsetIf(places, u.PhysicalOffset), int64(u.Size), tags), 20, u.File, u.Offset}); err != nil {
-				return err
-			}
+			f(item{"redo log", u.Index, hashOf(offsetIf(places, u.PhysicalOffset), int64(u.Size), tags), 20, u.File, u.Offset})
 		}
 		return nil
 	}, hasTransactions(inLog)}

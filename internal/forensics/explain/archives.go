@@ -42,29 +42,31 @@ func (x *explainer) archived() error {
 	case numbered && (within(compactlog.LogRoot) || own("log")):
 		return x.copies("a compaction log", start)
 	case numbered && (within(compactlog.UnitRoot) || own("units")):
-		return x.unit(compactlog.UnitSize, 0, "a queue file of a compaction log", func() { x.compactionUnit(start) })
+		x.unit(compactlog.UnitSize, 0, "a queue file of a compaction log", func() { x.compactionUnit(start) })
 	case strings.HasPrefix(x.File, compactlog.PositionFile):
 		x.Notes = append(x.Notes, "for each TOPIC_QUEUE, the last queue offset that a round has covered")
-		return x.text()
+		x.text()
 	case within(compactlog.LogRoot) && path.Base(x.File) == archive.PlanFile:
 		x.Notes = append(x.Notes, "the plan of a round: new files up to position newEnd replace the old ones up to oldEnd")
 		if x.f.Size > 1<<16 { // zeros give it the length of a log file
 			return x.between(0, x.f.Size, -1)
 		}
-		return x.text()
+		x.text()
 	case own("keys"), own("words"):
-		return x.keyHashes()
+		x.keyHashes()
 	case within(compactlog.OwnRoot):
 		x.Notes = append(x.Notes, "a file that was being created; opening the store removes it")
 		return x.between(0, x.f.Size, -1)
 	case uploaded && t.Kind == tiered.Records:
 		return x.copies("tiered storage", t.Start)
 	case uploaded && t.Kind == tiered.Units:
-		return x.unit(consumequeue.UnitSize, t.Start, "tiered queue "+t.Queue.String(), x.tieredUnit)
+		x.unit(consumequeue.UnitSize, t.Start, "tiered queue "+t.Queue.String(), x.tieredUnit)
 	case uploaded, within(tiered.IndexDir):
 		return x.tieredIndex(path.Dir(x.File) == tiered.IndexDir)
+	default:
+		return fmt.Errorf("%s: %w: unknown kind of file", x.File, ErrNothingThere)
 	}
-	return fmt.Errorf("%s: %w: unknown kind of file", x.File, ErrNothingThere)
+	return nil
 }
 
 // copies explains a file with copies of records.
@@ -79,14 +81,7 @@ func (x *explainer) copies(of string, start int64) error {
 }
 
 func (x *explainer) compactionUnit(start int64) {
-	position := x.number("position", 8, nil)
-	x.number("record size", 4, nil)
-	x.number("tags code", 8, nil)
-	x.number("store time", 8, finding.Time)
-	x.number("queue offset", 8, nil)
-	x.number("messages", 2, nil)
-	x.number("compacted offset", 4, nil)
-	x.number("reserved", 4, nil)
+	position, _ := x.batchFields("position", "queue offset")
 	if _, ok := compactlog.DecodeUnit(x.b); ok {
 		log := strings.Replace(x.File, compactlog.UnitRoot, compactlog.LogRoot, 1)
 		if log == x.File {
@@ -129,10 +124,10 @@ func (x *explainer) pointsToCopy(file string, start, position int64) {
 }
 
 // row loads the row that has the requested byte, in a table that begins at a byte of the file.
-func (x *explainer) row(table, size int64, format string) error {
+func (x *explainer) row(table, size int64, format string) {
 	n := (x.Offset - table) / size
 	x.What = fmt.Sprintf(format, n)
-	return x.read(table+n*size, size)
+	x.read(table+n*size, size)
 }
 
 func (x *explainer) tieredIndex(local bool) error {
@@ -148,7 +143,8 @@ func (x *explainer) tieredIndex(local bool) error {
 	}
 	switch {
 	case x.Offset < tiered.IndexHeaderSize:
-		x.What, err = "header of a tiered index", x.read(0, tiered.IndexHeaderSize)
+		x.What = "header of a tiered index"
+		x.read(0, tiered.IndexHeaderSize)
 		x.number("magic", 4, hexText)
 		x.number("begin time", 8, finding.Time)
 		x.number("end time", 8, finding.Time)
@@ -157,11 +153,11 @@ func (x *explainer) tieredIndex(local bool) error {
 	case shape.Slots <= 0:
 		return fmt.Errorf("%s: %w: the file does not show how many slots it has", x.File, ErrNothingThere)
 	case x.Offset < items:
-		err = x.row(tiered.IndexHeaderSize, tiered.SlotSize, "slot %d of a tiered index")
+		x.row(tiered.IndexHeaderSize, tiered.SlotSize, "slot %d of a tiered index")
 		x.number(slot[0], 4, nil)
 		x.number(slot[1], 4, nil)
 	default:
-		err = x.row(items, size, "item %d of a tiered index")
+		x.row(items, size, "item %d of a tiered index")
 		x.number("key hash", 4, nil)
 		x.number("topic id", 4, nil)
 		x.number("queue id", 4, nil)
@@ -172,27 +168,27 @@ func (x *explainer) tieredIndex(local bool) error {
 			x.number("item before it in the chain", 4, nil)
 		}
 	}
-	return err
+	return nil
 }
 
-func (x *explainer) keyHashes() (err error) {
+func (x *explainer) keyHashes() {
 	const hashSize = 16
 	switch part, table, size := keyindex.PartAt(x.Offset, x.f.Size); part {
 	case "entry":
-		err = x.row(table, size, "entry %d of the key hashes")
+		x.row(table, size, "entry %d of the key hashes")
 		x.add("key hash", hashSize, "")
 		x.number("queue offset and kind", 8, func(v int64) string { return finding.Decimal(v>>1) + [...]string{", a value", ", a deletion"}[v&1] })
 	case "fence":
-		err = x.row(table, size, "fence of page %d of the key hashes")
+		x.row(table, size, "fence of page %d of the key hashes")
 		x.add("first key hash", hashSize, "")
 		x.number("checksum of the page", 4, hexText)
 	default:
-		x.What, err = "trailer of the key hashes", x.read(table, size)
+		x.What = "trailer of the key hashes"
+		x.read(table, size)
 		for _, name := range []string{"entries", "first queue offset", "end queue offset", "witness of the last record"} {
 			x.number(name, 8, nil)
 		}
 		x.number("checksum", 4, hexText)
 	}
 	x.Notes = append(x.Notes, "the store makes this file again if it is damaged or missing")
-	return err
 }

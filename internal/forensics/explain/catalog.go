@@ -25,9 +25,7 @@ func (x *explainer) remarkOnRemoval(r *commitlog.Record) {
 
 func (x *explainer) catalogFile() error {
 	x.What = layout.Of(x.File).What
-	if err := x.read(0, x.f.Size); err != nil {
-		return err
-	}
+	x.read(0, x.f.Size)
 	x.number("version", 1, nil)
 	x.add("entries", x.f.Size-x.at-crc32.Size, "")
 	x.number("checksum", crc32.Size, hexText)

@@ -20,15 +20,15 @@ func (x *explainer) explainDLedger(l *read.LogFile) (bool, error) {
 		h, ok := headers.Header(at)
 		switch {
 		case headers.IsEndMark(at):
-			err := x.read(pos, x.f.Size-pos)
+			x.read(pos, x.f.Size-pos)
 			x.What = "end mark of a DLedger segment"
 			x.number("magic", 4, hexText)
 			x.number("bytes left", 4, nil)
-			return true, err
+			return true, nil
 		case !ok:
 			return false, headers.Err()
 		case x.Offset < pos+dledger.HeaderSize:
-			err := x.read(pos, dledger.HeaderSize)
+			x.read(pos, dledger.HeaderSize)
 			x.What = "header of a DLedger entry"
 			x.number("magic", 4, hexText)
 			x.number("entry size", 4, nil)
@@ -38,7 +38,7 @@ func (x *explainer) explainDLedger(l *read.LogFile) (bool, error) {
 			for _, name := range []string{"channel", "chain CRC", "body CRC", "body length"} {
 				x.number(name, 4, nil)
 			}
-			return true, err
+			return true, nil
 		}
 		at = h.End()
 	}

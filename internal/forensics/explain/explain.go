@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -78,7 +79,8 @@ func Byte(d *read.Dir, file string, offset int64) (*Explanation, error) {
 		return nil, fmt.Errorf("%s: %w: the file has %d bytes", file, ErrNothingThere, f.Size)
 	}
 	x := &explainer{File: file, Offset: offset, Field: -1, dir: d, f: f}
-	if err := x.explain(); err != nil {
+	err = x.explain()
+	if err = cmp.Or(x.err, err); err != nil {
 		return nil, err
 	}
 	for i, field := range x.Fields {
@@ -86,23 +88,18 @@ func Byte(d *read.Dir, file string, offset int64) (*Explanation, error) {
 			x.Field = i
 		}
 	}
-	return &x.Explanation, x.readAround()
+	x.readAround()
+	return &x.Explanation, x.err
 }
 
 // readAround fills Around if the requested byte is deep inside a long field.
-func (x *explainer) readAround() error {
+func (x *explainer) readAround() {
 	if x.Field < 0 || x.Offset < x.Fields[x.Field].Offset+maxFieldBytes {
-		return nil
+		return
 	}
 	field := x.Fields[x.Field]
 	x.AroundOffset = x.Offset - (x.Offset-field.Offset)%16 - 16
-	x.Around = make([]byte, min(48, field.Offset+field.Size-x.AroundOffset, x.f.Size-x.AroundOffset))
-	n, err := x.f.ReadAt(x.Around, x.AroundOffset)
-	x.Around = x.Around[:n]
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
+	x.Around = x.bytes(x.AroundOffset, min(48, field.Offset+field.Size-x.AroundOffset, x.f.Size-x.AroundOffset))
 }
 
 // explainer builds an Explanation.
@@ -110,6 +107,7 @@ type explainer struct {
 	Explanation
 	dir *read.Dir
 	f   *storefs.File
+	err error  // of the first read that has failed; the decoders then see a short file
 	b   []byte // from Start on
 	at  int64  // where in b the next field starts
 
@@ -126,70 +124,71 @@ func (x *explainer) explain() error {
 	case x.dir.InLogFolder(x.File) && segment:
 		return x.log(derive.Segment{File: x.File, Start: start, Length: x.f.Size})
 	case top == derive.QueueDir && segment:
-		return x.unit(consumequeue.UnitSize, start, "queue "+queue, x.queueUnit)
+		x.unit(consumequeue.UnitSize, start, "queue "+queue, x.queueUnit)
 	case top == derive.BatchQueueDir && segment:
-		return x.unit(consumequeue.BatchUnitSize, start, "batch queue "+queue, x.batchUnit)
+		x.unit(consumequeue.BatchUnitSize, start, "batch queue "+queue, x.batchUnit)
 	case top == derive.ExtensionDir && segment:
 		return x.extension(start)
 	case dir == derive.StateTableDir && segment:
-		return x.unit(txstate.RecordSize, start, "the state table", x.state)
+		x.unit(txstate.RecordSize, start, "the state table", x.state)
 	case dir == derive.RedoLogDir && segment:
-		return x.unit(redolog.UnitSize, start, "the redo log", x.redo)
+		x.unit(redolog.UnitSize, start, "the redo log", x.redo)
 	case dir == derive.IndexDir && indexfile.IsName(path.Base(x.File)):
 		return x.index()
 	case x.File == derive.CheckpointFile:
-		return x.checkpoint()
+		x.checkpoint()
 	case dir == timerlog.Dir && segment:
-		return x.timerLog(start)
+		x.timerLog(start)
 	case layout.IsWheel(x.File):
-		return x.unit(timerlog.SlotSize, 0, "the timer wheel", x.timerSlot)
+		x.unit(timerlog.SlotSize, 0, "the timer wheel", x.timerSlot)
 	case x.File == timerlog.CheckpointFile:
-		return x.timerCheckpoint()
+		x.timerCheckpoint()
 	case x.File == timerindex.CacheFile:
-		return x.timerCache()
+		x.timerCache()
 	case x.File == catalog.BaseFile, x.File == catalog.CacheFile:
 		return x.catalogFile()
 	case dir == derive.ConfigDir:
-		return x.text()
+		x.text()
+	default:
+		return x.archived()
 	}
-	return x.archived()
+	return nil
 }
 
 // read loads the item to explain.
-func (x *explainer) read(start, size int64) error {
+func (x *explainer) read(start, size int64) {
 	x.Start, x.Size, x.at = start, size, 0
-	x.b = make([]byte, min(size, maxItem))
-	n, err := x.f.ReadAt(x.b, start)
-	x.b = x.b[:n]
-	if errors.Is(err, io.EOF) {
-		return nil
+	x.b = x.bytes(start, min(size, maxItem))
+}
+
+// bytes returns what the file has of a range.
+func (x *explainer) bytes(start, size int64) []byte {
+	b := make([]byte, size)
+	n, err := x.f.ReadAt(b, start)
+	if !errors.Is(err, io.EOF) {
+		x.err = cmp.Or(x.err, err)
 	}
-	return err
+	return b[:n]
 }
 
 // unit explains a unit in a file of fixed-size units.
-func (x *explainer) unit(size, start int64, of string, fields func()) error {
-	if err := x.read(x.Offset-x.Offset%size, size); err != nil {
-		return err
-	}
+func (x *explainer) unit(size, start int64, of string, fields func()) {
+	x.read(x.Offset-x.Offset%size, size)
 	x.What = fmt.Sprintf("unit %d of %s", (start+x.Start)/size, of)
 	if int64(len(x.b)) < size {
 		x.Notes = append(x.Notes, fmt.Sprintf("the file ends after %d of its %d bytes", len(x.b), size))
 		x.add("rest", int64(len(x.b)), "")
-		return nil
+		return
 	}
 	fields()
 	if len(strings.Trim(string(x.b), "\x00")) == 0 {
 		x.Notes = append(x.Notes, "all zeros: nothing was written here")
 	}
-	return nil
 }
 
 // text explains a byte of a text file.
-func (x *explainer) text() error {
-	if err := x.read(0, x.f.Size); err != nil {
-		return err
-	}
+func (x *explainer) text() {
+	x.read(0, x.f.Size)
 	before := string(x.b[:min(x.Offset, int64(len(x.b)))])
 	line := strings.Count(before, "\n") + 1
 	from := int64(strings.LastIndexByte(before, '\n') + 1)
@@ -197,12 +196,11 @@ func (x *explainer) text() error {
 	x.What = fmt.Sprintf("line %d, byte %d of it", line, x.Offset-from+1)
 	x.Start, x.Size, x.b, x.at = from, int64(len(text)+1), x.b[from:], 0
 	x.add("line", min(int64(len(text)+1), x.f.Size-from), text)
-	return nil
 }
 
 // add adds a field of n bytes.
 func (x *explainer) add(name string, n int64, value string) {
-	n = max(0, min(n, int64(len(x.b))-x.at))
+	n = int64(len(x.next(n)))
 	x.Fields = append(x.Fields, Field{
 		Name: name, Offset: x.Start + x.at, Size: n, Value: value, Bytes: append([]byte{}, x.b[x.at:x.at+min(n, maxFieldBytes)]...),
 	})

@@ -34,14 +34,9 @@ func (x *explainer) log(seg derive.Segment) error {
 			if pos > x.Offset {
 				return x.between(from, pos, damage)
 			}
-			if x.Offset < pos+size && x.copied {
-				return x.record(pos, size)
-			} else if x.Offset < pos+size {
-				x.remarkOnRemoval(l.Record())
-				if err := x.remarkOnBatch(l.Record()); err != nil {
-					return err
-				}
-				return x.record(pos, size)
+			if x.Offset < pos+size {
+				x.record(pos, size)
+				return x.remarkOn(l.Record())
 			}
 			from = pos + size
 			continue
@@ -52,7 +47,8 @@ func (x *explainer) log(seg derive.Segment) error {
 			if pos > x.Offset {
 				return x.between(from, pos, damage)
 			}
-			return x.blank(pos)
+			x.blank(pos)
+			return nil
 		case commitlog.EndDamage:
 			f, err := l.Damage()
 			if err != nil {
@@ -60,11 +56,15 @@ func (x *explainer) log(seg derive.Segment) error {
 			}
 			if size := int64(l.Record().Size); f.Kind == finding.BadCRC && x.Offset >= pos && x.Offset < pos+size {
 				x.Notes = append(x.Notes, f.Text)
-				return x.record(pos, size)
+				x.record(pos, size)
+				return nil
 			}
 			switch r, torn := l.Torn(); {
 			case torn && x.Offset >= pos && x.Offset < pos+int64(r.Size):
-				return x.torn(pos, int64(r.Size), f.Text+"; "+r.CheckBody().Error())
+				x.record(pos, int64(r.Size))
+				x.What = "torn " + x.What
+				x.Notes = append(x.Notes, f.Text+"; "+r.CheckBody().Error())
+				return nil
 			case torn && x.Offset >= pos:
 				from = pos + int64(r.Size)
 			case x.Offset >= pos:
@@ -81,8 +81,12 @@ func (x *explainer) log(seg derive.Segment) error {
 	}
 }
 
-// remarkOnBatch adds notes about a record's atomic batch.
-func (x *explainer) remarkOnBatch(r *commitlog.Record) error {
+// remarkOn adds notes about a record's removal and its atomic batch.
+func (x *explainer) remarkOn(r *commitlog.Record) error {
+	if x.copied {
+		return nil
+	}
+	x.remarkOnRemoval(r)
 	batch, err := x.dir.BatchOf(&read.LogRecord{Record: *r})
 	if batch != (read.Batch{}) {
 		x.Notes = append(x.Notes, "part of the "+batch.String())
@@ -91,17 +95,6 @@ func (x *explainer) remarkOnBatch(r *commitlog.Record) error {
 		x.Notes = append(x.Notes, text)
 	}
 	return err
-}
-
-// torn explains a record of which a crash wrote only some pages.
-func (x *explainer) torn(pos, size int64, why string) error {
-	if err := x.read(pos, size); err != nil {
-		return err
-	}
-	x.What = "torn record of the commit log"
-	x.Notes = append(x.Notes, why)
-	x.recordFields()
-	return nil
 }
 
 // between explains bytes outside any record. Damage is the position where a record should have started, or -1.
@@ -121,9 +114,7 @@ func (x *explainer) between(from, to, damage int64) error {
 	if guess {
 		from = damage
 	}
-	if err := x.read(from, to-from); err != nil {
-		return err
-	}
+	x.read(from, to-from)
 	if guess {
 		x.recordFields()
 		x.Notes = append(x.Notes, "the fields are decoded as if a record started here")
@@ -135,26 +126,20 @@ func (x *explainer) between(from, to, damage int64) error {
 }
 
 // blank explains the padding at the end of a segment.
-func (x *explainer) blank(pos int64) error {
-	if err := x.read(pos, x.f.Size-pos); err != nil {
-		return err
-	}
+func (x *explainer) blank(pos int64) {
+	x.read(pos, x.f.Size-pos)
 	x.What = "blank at the end of a commit log file"
 	x.number("bytes left", 4, nil)
 	x.number("magic", 4, hexText)
 	x.add("rest", x.Size-x.at, "")
 	x.Fields[2].Size = x.Size - commitlog.BlankSize
-	return nil
 }
 
 // record explains a record.
-func (x *explainer) record(pos, size int64) error {
-	if err := x.read(pos, size); err != nil {
-		return err
-	}
+func (x *explainer) record(pos, size int64) {
+	x.read(pos, size)
 	x.What = "record of the commit log"
 	x.recordFields()
-	return nil
 }
 
 func hexText(v int64) string { return fmt.Sprintf("%08x", uint32(v)) }
@@ -177,24 +162,20 @@ func (x *explainer) recordFields() {
 	x.number("place of the prepared message", 8, nil)
 	body := x.number("body length", 4, nil)
 	x.add("body", body, "")
+	width := int64(1)
 	if magic == commitlog.MagicV2 {
-		n := x.number("topic length", 2, nil)
-		x.topic(n)
-	} else {
-		n := x.number("topic length", 1, nil)
-		x.topic(n)
+		width = 2
 	}
-	n := x.number("properties length", 2, nil)
-	x.properties(n)
+	topic := x.next(x.number("topic length", width, nil))
+	x.add("topic", int64(len(topic)), string(topic))
+	x.properties(x.next(x.number("properties length", 2, nil)))
 	if rest := int64(len(x.b)) - x.at; rest > 0 {
 		x.add("behind the fields", rest, "")
 	}
 }
 
-func (x *explainer) topic(n int64) {
-	n = max(0, min(n, int64(len(x.b))-x.at))
-	x.add("topic", n, string(x.b[x.at:x.at+n]))
-}
+// next returns the bytes of the next field, or as many of them as the item has.
+func (x *explainer) next(n int64) []byte { return x.b[x.at:][:max(0, min(n, int64(len(x.b))-x.at))] }
 
 func (x *explainer) host(name string, v6 bool) {
 	n := int64(8)
@@ -211,9 +192,7 @@ func (x *explainer) host(name string, v6 bool) {
 }
 
 // properties adds each property as a field.
-func (x *explainer) properties(n int64) {
-	n = max(0, min(n, int64(len(x.b))-x.at))
-	rest := x.b[x.at : x.at+n]
+func (x *explainer) properties(rest []byte) {
 	for len(rest) > 0 {
 		size := len(rest)
 		if i := bytes.IndexByte(rest, 2); i >= 0 {

@@ -9,22 +9,20 @@ import (
 )
 
 // timerLog explains a unit or the blank of the file that starts at a position. A file need not hold whole units.
-func (x *explainer) timerLog(start int64) error {
+func (x *explainer) timerLog(start int64) {
 	units := max(x.f.Size-timerlog.BlankSize, 0) / timerlog.UnitSize
 	if blank := units * timerlog.UnitSize; x.Offset >= blank {
-		if err := x.read(blank, x.f.Size-blank); err != nil {
-			return err
-		}
+		x.read(blank, x.f.Size-blank)
 		if _, err := timerlog.DecodeUnit(x.b); errors.Is(err, timerlog.ErrBlank) {
 			x.What = err.Error()
 			x.number("bytes left", 4, nil)
 			x.number("reserved", 8, nil)
 			x.number("magic", 4, func(v int64) string { return fmt.Sprintf("%08X", uint32(v)) })
 			x.add("unused", x.Size-x.at, "")
-			return nil
+			return
 		}
 	}
-	return x.unit(timerlog.UnitSize, start, "the timer log", x.timerUnit)
+	x.unit(timerlog.UnitSize, start, "the timer log", x.timerUnit)
 }
 
 func (x *explainer) timerUnit() {
@@ -77,11 +75,9 @@ func (x *explainer) timerSlot() {
 	}
 }
 
-func (x *explainer) timerCheckpoint() error {
+func (x *explainer) timerCheckpoint() {
 	x.What = "checkpoint of the timer"
-	if err := x.read(0, x.f.Size); err != nil {
-		return err
-	}
+	x.read(0, x.f.Size)
 	x.number("read time", 8, finding.Time)
 	x.number("end of the timer log", 8, nil)
 	x.number("queue offset", 8, nil)
@@ -105,14 +101,11 @@ func (x *explainer) timerCheckpoint() error {
 	default:
 		x.Notes = append(x.Notes, "RocketMQ's progress: timers before both the queue offset and the read time are delivered")
 	}
-	return nil
 }
 
-func (x *explainer) timerCache() error {
+func (x *explainer) timerCache() {
 	x.What = "cache of the waiting timers"
-	if err := x.read(0, x.f.Size); err != nil {
-		return err
-	}
+	x.read(0, x.f.Size)
 	x.add("magic", 8, fmt.Sprintf("%q", x.b[:min(8, len(x.b))]))
 	for _, what := range []string{"timer", "note"} {
 		x.number("queue offset of the next "+what, 8, nil)
@@ -122,5 +115,4 @@ func (x *explainer) timerCache() error {
 	}
 	x.add("timers and checksum", x.f.Size-x.at, "")
 	x.Notes = append(x.Notes, "deleting the file is safe: the next opening reads the timers from the log")
-	return nil
 }

@@ -51,17 +51,23 @@ func (x *explainer) queueUnit() {
 }
 
 func (x *explainer) batchUnit() {
-	off := x.number("physical offset", 8, nil)
-	size := x.number("record size", 4, nil)
-	x.number("tags code", 8, nil)
-	x.number("store time", 8, finding.Time)
-	x.number("base queue offset", 8, nil)
-	x.number("messages", 2, nil)
-	x.number("compacted offset", 4, nil)
-	x.number("reserved", 4, nil)
+	off, size := x.batchFields("physical offset", "base queue offset")
 	if size > 0 {
 		x.pointsTo(off)
 	}
+}
+
+// batchFields decodes a unit of a batch queue or of a compaction log, which name two of its fields differently.
+func (x *explainer) batchFields(place, queueOffset string) (at, size int64) {
+	at = x.number(place, 8, nil)
+	size = x.number("record size", 4, nil)
+	x.number("tags code", 8, nil)
+	x.number("store time", 8, finding.Time)
+	x.number(queueOffset, 8, nil)
+	x.number("messages", 2, nil)
+	x.number("compacted offset", 4, nil)
+	x.number("reserved", 4, nil)
+	return at, size
 }
 
 func (x *explainer) state() {
@@ -89,11 +95,9 @@ func (x *explainer) redo() {
 	}
 }
 
-func (x *explainer) checkpoint() error {
+func (x *explainer) checkpoint() {
 	x.What = "checkpoint"
-	if err := x.read(0, x.f.Size); err != nil {
-		return err
-	}
+	x.read(0, x.f.Size)
 	x.number("time of the log", 8, finding.Time)
 	x.number("time of the queues", 8, finding.Time)
 	x.number("time of the index", 8, finding.Time)
@@ -104,7 +108,6 @@ func (x *explainer) checkpoint() error {
 	if x.f.Size != recovery.CheckpointSize {
 		x.Notes = append(x.Notes, fmt.Sprintf("the file has %d bytes, not %d", x.f.Size, recovery.CheckpointSize))
 	}
-	return nil
 }
 
 // extension explains a unit of a queue's extension.
@@ -126,9 +129,7 @@ func (x *explainer) extension(start int64) error {
 			pos += size
 			continue
 		}
-		if err := x.read(pos, size); err != nil {
-			return err
-		}
+		x.read(pos, size)
 		x.What = fmt.Sprintf("extension unit at address %d", e.Offset)
 		if e.End {
 			x.number("end mark", 2, nil)
@@ -142,9 +143,7 @@ func (x *explainer) extension(start int64) error {
 		return nil
 	}
 	x.What = "bytes after the last valid extension unit"
-	if err := x.read(pos, min(x.f.Size-pos, maxItem)); err != nil {
-		return err
-	}
+	x.read(pos, min(x.f.Size-pos, maxItem))
 	x.add("rest of the file", x.Size, "")
 	return nil
 }
@@ -161,9 +160,7 @@ func (x *explainer) index() error {
 	slots := index.HeaderSize + int64(shape.Slots)*index.SlotSize
 	switch {
 	case x.Offset < index.HeaderSize:
-		if err := x.read(0, index.HeaderSize); err != nil {
-			return err
-		}
+		x.read(0, index.HeaderSize)
 		x.What = "header of an index file"
 		x.number("begin time", 8, finding.Time)
 		x.number("end time", 8, finding.Time)
@@ -175,22 +172,18 @@ func (x *explainer) index() error {
 		return fmt.Errorf("%s: %w: the file does not show how many slots it has", x.File, ErrNothingThere)
 	case x.Offset < slots:
 		at := (x.Offset - index.HeaderSize) / index.SlotSize
-		if err := x.read(index.HeaderSize+at*index.SlotSize, index.SlotSize); err != nil {
-			return err
-		}
+		x.read(index.HeaderSize+at*index.SlotSize, index.SlotSize)
 		x.What = fmt.Sprintf("slot %d of %d", at, shape.Slots)
 		x.number("newest entry", 4, nil)
 	default:
-		return x.indexEntry(slots, shape)
+		x.indexEntry(slots, shape)
 	}
 	return nil
 }
 
-func (x *explainer) indexEntry(slots int64, shape index.Shape) error {
+func (x *explainer) indexEntry(slots int64, shape index.Shape) {
 	n := (x.Offset - slots) / index.EntrySize
-	if err := x.read(slots+n*index.EntrySize, index.EntrySize); err != nil {
-		return err
-	}
+	x.read(slots+n*index.EntrySize, index.EntrySize)
 	x.What = fmt.Sprintf("entry %d of an index file with room for %d", n, shape.Entries-1)
 	hash := x.number("key hash", 4, nil)
 	off := x.number("physical offset", 8, nil)
@@ -198,9 +191,8 @@ func (x *explainer) indexEntry(slots int64, shape index.Shape) error {
 	x.number("entry before it in the chain", 4, nil)
 	if hash == 0 && off == 0 {
 		x.Notes = append(x.Notes, "all zeros: no key was put here")
-		return nil
+		return
 	}
 	x.Notes = append(x.Notes, "it is in the chain of slot "+strconv.Itoa(int(index.Slot(int32(hash), shape.Slots))))
 	x.pointsTo(off)
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/forensics/unitfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -31,9 +32,8 @@ const maxFirstRecords = 1 << 16
 
 func newLogProbe(ctx context.Context, d *read.Dir) *logProbe {
 	p := &logProbe{dir: d, records: d.RecordReader(), firstTime: math.MaxInt64, firstOffsets: map[archived.Name]int64{}}
-	if segs, _ := d.LogSegments(finding.Ignore); len(segs) > 0 {
-		p.start = segs[0].Start
-	}
+	segs, _ := d.LogSegments(finding.Ignore)
+	p.start = storefs.StartOf(segs)
 	if first, ok := d.FirstRecord(); ok {
 		d = Narrow(d, &Filter{Until: first.StoreTimestamp})
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -134,3 +135,8 @@ func SplitErrors(err error) []error {
 
 // MaxKept limits the findings kept in memory, because a file of garbage can cause millions.
 const MaxKept = 10_000
+
+// InRanges reports whether an address lies in the range of one of the findings.
+func InRanges(all []Finding, at int64) bool {
+	return slices.ContainsFunc(all, func(f Finding) bool { return f.From <= at && at < f.To })
+}

@@ -12,8 +12,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
@@ -104,7 +106,7 @@ type TransactionSummary struct {
 // Run reports which line of RocketMQ wrote the store, how it stopped and what its files hold. It reads the commit log, the queues and
 // the index headers. Damage and read errors become findings in the result. Run fails only if ctx ends or the directory cannot be listed.
 func Run(ctx context.Context, d *read.Dir) (*Identity, error) {
-	s := &survey{dir: d, id: &Identity{Recognised: []read.Recognised{}, Other: []string{}, Findings: []finding.Finding{}}, queues: make(map[string]map[int32]*QueueSummary), seen: make(map[finding.Finding]bool)}
+	s := &survey{dir: d, id: &Identity{Recognised: []read.Recognised{}, Other: []string{}, Findings: []finding.Finding{}}, queues: make(map[names.Queue]*QueueSummary), seen: make(map[finding.Finding]bool)}
 	if err := finding.RunSteps(ctx, s.root, s.log, s.units, s.removals, s.index, s.transactions, s.line); err != nil {
 		return nil, err
 	}
@@ -118,7 +120,7 @@ func Run(ctx context.Context, d *read.Dir) (*Identity, error) {
 type survey struct {
 	dir    *read.Dir
 	id     *Identity
-	queues map[string]map[int32]*QueueSummary
+	queues map[names.Queue]*QueueSummary
 	seen   map[finding.Finding]bool // findings already recorded
 }
 
@@ -138,15 +140,10 @@ func (s *survey) report(f finding.Finding) {
 
 // queue returns the summary of a queue, creating it if needed.
 func (s *survey) queue(topic []byte, id int32) *QueueSummary {
-	ids := s.queues[string(topic)]
-	if ids == nil {
-		ids = make(map[int32]*QueueSummary)
-		s.queues[string(topic)] = ids
-	}
-	q := ids[id]
+	q := s.queues[names.Queue{Topic: string(topic), ID: id}] // in this form, the lookup allocates nothing
 	if q == nil {
 		q = &QueueSummary{Topic: string(topic), QueueID: id}
-		ids[id] = q
+		s.queues[names.Queue{Topic: q.Topic, ID: id}] = q
 	}
 	return q
 }
@@ -154,11 +151,8 @@ func (s *survey) queue(topic []byte, id int32) *QueueSummary {
 // sort puts the queues into the result, by topic and id.
 func (s *survey) sort() {
 	s.id.Queues = []QueueSummary{}
-	for _, topic := range slices.Sorted(maps.Keys(s.queues)) {
-		ids := s.queues[topic]
-		for _, id := range slices.Sorted(maps.Keys(ids)) {
-			s.id.Queues = append(s.id.Queues, *ids[id])
-		}
+	for _, name := range slices.SortedFunc(maps.Keys(s.queues), names.Queue.Compare) {
+		s.id.Queues = append(s.id.Queues, *s.queues[name])
 	}
 }
 
@@ -173,9 +167,7 @@ func (s *survey) log(ctx context.Context) error {
 	for _, seg := range segs {
 		l.Bytes += seg.Length
 	}
-	if len(segs) > 0 {
-		l.Start, l.End = segs[0].Start, segs[0].Start
-	}
+	l.Start, l.End = storefs.StartOf(segs), storefs.StartOf(segs)
 	report := func(f finding.Finding) {
 		if f.Severity == finding.Error && f.From < f.To && f.Kind != finding.BadCRC {
 			l.Damaged++
@@ -196,9 +188,7 @@ func (s *survey) record(r *read.LogRecord) {
 		l.Damaged++
 		return
 	}
-	if l.FirstStoreTime == 0 {
-		l.FirstStoreTime = r.StoreTimestamp
-	}
+	l.FirstStoreTime = cmp.Or(l.FirstStoreTime, r.StoreTimestamp)
 	l.LastStoreTime = r.StoreTimestamp
 	s.queue(r.Topic, r.QueueID).Records++
 }
@@ -218,11 +208,8 @@ func (s *survey) unit(u *read.QueueUnit) {
 		return
 	}
 	q := s.queue([]byte(u.Topic), u.QueueID)
-	first, end := u.Index, u.Index+1
-	if u.Batch != nil {
-		q.Batch = true
-		first, end = u.Batch.BaseOffset, u.Batch.BaseOffset+int64(u.Batch.BatchSize)
-	}
+	q.Batch = q.Batch || u.Batch != nil
+	first, end := u.Offsets()
 	if q.Units == 0 {
 		q.Min = first
 	}
@@ -233,13 +220,11 @@ func (s *survey) unit(u *read.QueueUnit) {
 // removals takes the removed messages out of the queues' bounds.
 func (s *survey) removals(ctx context.Context) error {
 	c, err := removal.ReadCatalog(ctx, s.dir, s.report)
-	for topic, ids := range s.queues {
-		for id, q := range ids {
-			q.Min = max(q.Min, min(q.Max, c.Floors(topic)[id]))
-			if at := c.DeletedAt(topic); at > 0 && q.Min == q.Max {
-				last, ok, _ := s.dir.UnitAt(topic, id, q.Max-1)
-				q.Deleted = ok && last.PhysicalOffset < at
-			}
+	for _, q := range s.queues {
+		q.Min = max(q.Min, min(q.Max, c.Floors(q.Topic)[q.QueueID]))
+		if at := c.DeletedAt(q.Topic); at > 0 && q.Min == q.Max {
+			last, ok, _ := s.dir.UnitAt(q.Topic, q.QueueID, q.Max-1)
+			q.Deleted = ok && last.PhysicalOffset < at
 		}
 	}
 	return finding.Tolerate(ctx, derive.CommitLogDir, err, s.report)

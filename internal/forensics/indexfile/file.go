@@ -8,6 +8,7 @@ import (
 	"iter"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/index"
@@ -112,15 +113,7 @@ func List(t storefs.Tree, report func(finding.Finding)) ([]storefs.Entry, error)
 }
 
 // IsName reports whether a name has the 17 digits of an index file.
-func IsName(name string) bool {
-	digits := 0
-	for _, c := range name {
-		if c >= '0' && c <= '9' {
-			digits++
-		}
-	}
-	return len(name) == 17 && digits == 17
-}
+func IsName(name string) bool { return len(name) == 17 && strings.Trim(name, "0123456789") == "" }
 
 // openIndex opens an index file and infers its shape. If the file is unusable, it reports that and returns nil, nil.
 func openIndex(t storefs.Tree, name string, neighbour func() index.Shape, report func(finding.Finding)) (*File, error) {
@@ -182,18 +175,7 @@ func (x *File) readHeader() error {
 }
 
 // Slots yields the used slots in order. It reports invalid values and yields them unchanged.
-func (x *File) Slots() iter.Seq2[index.SlotValue, error] {
-	return func(yield func(index.SlotValue, error) bool) {
-		if x.dump == nil {
-			return
-		}
-		for v, err := range x.dump.Slots() {
-			if !yield(v, x.reportDamage(err)) {
-				return
-			}
-		}
-	}
-}
+func (x *File) Slots() iter.Seq2[index.SlotValue, error] { return reporting(x, (*index.Dump).Slots) }
 
 // Entries yields the entries in insertion order. It reports invalid entries and yields them unchanged.
 func (x *File) Entries() iter.Seq2[index.Numbered, error] {
@@ -215,12 +197,17 @@ func (x *File) Entries() iter.Seq2[index.Numbered, error] {
 
 // EntryBatches is like [File.Entries] but yields up to n entries at a time. A batch is valid until the next.
 func EntryBatches(x *File, n int) iter.Seq2[[]index.Numbered, error] {
-	return func(yield func([]index.Numbered, error) bool) {
+	return reporting(x, func(d *index.Dump) iter.Seq2[[]index.Numbered, error] { return d.EntryBatches(n) })
+}
+
+// reporting yields a list of the file, and reports its damage instead of yielding that. A file without a shape has no lists.
+func reporting[T any](x *File, list func(*index.Dump) iter.Seq2[T, error]) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
 		if x.dump == nil {
 			return
 		}
-		for batch, err := range x.dump.EntryBatches(n) {
-			if !yield(batch, x.reportDamage(err)) {
+		for item, err := range list(x.dump) {
+			if !yield(item, x.reportDamage(err)) {
 				return
 			}
 		}
@@ -232,9 +219,6 @@ func Mute(x *File) { x.report = finding.Ignore }
 
 // reportDamage reports a corruption error as a finding and returns any other error.
 func (x *File) reportDamage(err error) error {
-	if err == nil {
-		return nil
-	}
 	if find, ok := finding.OfCorruption(err, finding.BadIndex); ok {
 		x.report(find)
 		return nil

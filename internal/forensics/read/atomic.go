@@ -1,10 +1,10 @@
 package read
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -238,31 +238,33 @@ func (d *Dir) BatchOf(r *LogRecord) (Batch, error) {
 	return f.Of(r)
 }
 
-// EachServed visits the intact records from a physical offset on, and stops before an unfinished batch.
-func (d *Dir) EachServed(ctx context.Context, from int64, visit func(*LogRecord)) (failed error) {
+// EachServed visits the intact ones among some records of d, until visit fails. It stops before an unfinished atomic batch.
+func (d *Dir) EachServed(ctx context.Context, records iter.Seq2[LogRecord, error], visit func(*LogRecord) error) error {
 	batches := d.BatchFinder()
 	defer batches.Close()
-	d.ReadLog(ctx, LogRange{From: from}, finding.Ignore, func(r *LogRecord, err error) bool {
-		var batch Batch
-		if err == nil {
-			batch, err = batches.OfWalk(r)
+	var r LogRecord // declared here, so that it is allocated once
+	var err error
+	for r, err = range records {
+		if err != nil {
+			return err
 		}
-		failed = err
+		batch, err := batches.Of(&r)
 		if err != nil || batch.State == BatchUnfinished {
-			return false
+			return err
 		}
-		if r.Damaged == "" {
-			visit(r)
+		if r.Damaged != "" {
+			continue
 		}
-		return true
-	})
-	return cmp.Or(failed, ctx.Err())
+		if err := visit(&r); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
-// UnfinishedFinding returns the finding for an unfinished batch, without its place.
-func UnfinishedFinding(b Batch, severity finding.Severity, result string) finding.Finding {
-	return finding.Finding{
-		Kind: finding.UnfinishedBatch, Severity: severity, From: b.Start, To: b.End,
-		Text: fmt.Sprintf("the log ends in an %v; %s", b, result),
-	}
+// UnfinishedFinding returns the finding for an unfinished batch, at one of its records.
+func UnfinishedFinding(r *LogRecord, b Batch, severity finding.Severity, result string) finding.Finding {
+	f := r.Finding(finding.UnfinishedBatch, severity, "the log ends in an %v; %s", b, result)
+	f.From, f.To = b.Start, b.End
+	return f
 }

@@ -14,8 +14,7 @@ import (
 
 // Unsettled returns the physical offset from which the next opening reviews the log for deliveries and commits, or progress.All.
 func (d *Dir) Unsettled(ctx context.Context) (int64, error) {
-	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
-	next := progress.Opening{Stop: d.Marker().Clean, Unclean: !d.Clean(), NoCheckpoint: checkpoint == recovery.Checkpoint{}}
+	next := progress.Opening{Stop: d.Marker().Clean, Unclean: !d.Clean(), NoCheckpoint: d.Checkpoint() == recovery.Checkpoint{}}
 	if next.Unsettled(0, 1) == progress.All {
 		return progress.All, nil
 	}
@@ -39,7 +38,10 @@ func (d *Dir) ApplyDeliveries(ctx context.Context, saved *config.DelayOffsets) (
 	defer src.Close()
 	if from != progress.All {
 		walk := func(from, _ int64, visit func(*commitlog.Record)) error {
-			return d.EachServed(ctx, from, func(r *LogRecord) { visit(&r.Record) })
+			return d.EachServed(ctx, d.Log(ctx, LogRange{From: from}, finding.Ignore), func(r *LogRecord) error {
+				visit(&r.Record)
+				return nil
+			})
 		}
 		_, err = delays.CatchUp(src, walk, from, progress.All, tables)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -33,10 +34,7 @@ func (d *Dir) Outlook(ctx context.Context, offsets *config.ConsumerOffsets) *Out
 	o := &Outlook{table: d.Ends(), readTo: derive.ReadOffsets(offsets), member: d.Exists(layout.MemberIdentity)}
 	o.evidence = sync.OnceValue(func() *ends.Evidence {
 		segs, _ := d.LogSegments(finding.Ignore) // the caller's own pass reports errors
-		losses := ends.Losses{LogGone: d.LostLog(), Troubled: d.isTroubled(ctx, segs)}
-		if len(segs) > 0 {
-			losses.LogGone = max(losses.LogGone, segs[0].Start)
-		}
+		losses := ends.Losses{LogGone: max(d.LostLog(), storefs.StartOf(segs)), Troubled: d.isTroubled(ctx, segs)}
 		evidence := ends.NewEvidence(o.table, losses)
 		evidence.AddOffsets(offsets)
 		return evidence
@@ -90,7 +88,7 @@ func (d *Dir) isTroubled(ctx context.Context, segs []derive.Segment) bool {
 	}
 	if from < 0 {
 		_, refused := d.MissingLog(ctx)
-		expired := len(segs) > 0 && segs[0].Start > 0
+		expired := storefs.StartOf(segs) > 0
 		return refused || expired && !d.Clean()
 	}
 	if !d.Clean() {

@@ -9,7 +9,6 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // logEnd describes the end of the log as a walk found it. It is zero if the walk stopped earlier, or the log has no data.
@@ -36,8 +35,7 @@ func (w *logWalk) endOf(segs []derive.Segment, size int64) logEnd {
 // ReadLog is WalkLog that also reports a log that has lost its end.
 func (d *Dir) ReadLog(ctx context.Context, r LogRange, report func(finding.Finding), yield func(*LogRecord, error) bool) {
 	// Read the claims first, because a running store raises them during the walk.
-	claimed := d.MarkerEnd()
-	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
+	claimed, checkpoint := d.MarkerEnd(), d.Checkpoint()
 	lastTime := int64(0)
 	end := (&logWalk{limits: r, report: report}).run(ctx, d, func(r *LogRecord, err error) bool {
 		if err == nil {

@@ -173,6 +173,16 @@ func (l *LogFile) checkPropertyCRC() (finding.Finding, bool) {
 	}, ok && stored != computed
 }
 
+// current returns the record that Next has found. It reports one that fails its CRC property.
+func (l *LogFile) current(report func(finding.Finding)) LogRecord {
+	r := LogRecord{File: l.Segment.File, Record: *l.Record()}
+	if f, bad := l.checkPropertyCRC(); bad {
+		r.Damaged = DamagedCRC
+		report(f)
+	}
+	return r
+}
+
 // maxTorn bounds the size of a record that Torn reads.
 const maxTorn = 16 << 20
 
@@ -207,10 +217,9 @@ func (d *Dir) RecordAt(off int64, report func(finding.Finding)) (LogRecord, bool
 		return LogRecord{}, false, err
 	}
 	for _, seg := range segs {
-		if off < seg.Start || off >= seg.End() {
-			continue
+		if seg.Start <= off && off < seg.End() {
+			return d.RecordIn(seg, off, report)
 		}
-		return d.RecordIn(seg, off, report)
 	}
 	return LogRecord{}, false, nil
 }
@@ -238,12 +247,7 @@ func (l *LogFile) recordAt(off int64, report func(finding.Finding)) (LogRecord, 
 		return LogRecord{}, false, nil
 	}
 	if found {
-		r := LogRecord{File: l.Segment.File, Record: *l.Record()}
-		if f, bad := l.checkPropertyCRC(); bad {
-			r.Damaged = DamagedCRC
-			report(f)
-		}
-		return r, true, nil
+		return l.current(report), true, nil
 	}
 	if l.Ending() != commitlog.EndDamage {
 		return LogRecord{}, false, nil

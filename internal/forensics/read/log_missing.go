@@ -9,11 +9,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // MissingLog returns a finding of kind [finding.EmptyLog] if the commit log has no record, although other files show that it had some.
@@ -24,14 +24,10 @@ func (d *Dir) MissingLog(ctx context.Context) (finding.Finding, bool) {
 	if err != nil || slices.ContainsFunc(segs, d.beginsWithData) {
 		return finding.Finding{}, false
 	}
-	start := int64(0)
-	if len(segs) > 0 {
-		start = segs[0].Start // earlier records have expired
-	}
+	start := storefs.StartOf(segs) // earlier records have expired
 	witness := d.refersToLog(ctx, start)
 	if witness == "" {
-		checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
-		witness = lostlog.Log{HasSegments: len(segs) > 0, Start: start}.Witness(d.Mapped(), checkpoint.Physic)
+		witness = lostlog.Log{HasSegments: len(segs) > 0, Start: start}.Witness(d.Mapped(), d.Checkpoint().Physic)
 	}
 	if witness == "" {
 		return finding.Finding{}, false

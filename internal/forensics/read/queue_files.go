@@ -163,3 +163,12 @@ func (d *Dir) QueueFiles(q QueueFilter) ([]QueueFiles, error) {
 	queues, _, err := d.QueueTree(derive.QueueDir, q, finding.Ignore)
 	return queues, err
 }
+
+// QueueIDs lists the consume queues of a topic. On error it still returns those that it could list.
+func (d *Dir) QueueIDs(topic string) (ids []int32, _ error) {
+	queues, err := d.QueueFiles(QueueFilter{Topic: topic})
+	for _, q := range queues {
+		ids = append(ids, q.QueueID)
+	}
+	return ids, err
+}

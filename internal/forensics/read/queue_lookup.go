@@ -74,7 +74,7 @@ func (d *Dir) batchPlaceOf(ctx context.Context, topic string, queueID int32, que
 		if err = failed; err != nil {
 			return false
 		}
-		from, to := u.Batch.BaseOffset, u.Batch.BaseOffset+int64(u.Batch.BatchSize)
+		from, to := u.Offsets()
 		if p.first == p.end {
 			p.first = from
 		}

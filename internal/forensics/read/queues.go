@@ -24,6 +24,14 @@ type QueueUnit struct {
 	Offset int64  // of the unit in File, bytes
 }
 
+// Offsets returns the queue offsets of the unit's first message and after its last.
+func (u *QueueUnit) Offsets() (from, end int64) {
+	if u.Batch != nil {
+		return u.Batch.BaseOffset, u.Batch.BaseOffset + int64(u.Batch.BatchSize)
+	}
+	return u.Index, u.Index + 1
+}
+
 // Queues yields the units of all consume queues and batch queues, by topic and queue id. It includes fillers and
 // stale units that point past the log. It reports and skips invalid units, and zeros between units.
 //

@@ -2,10 +2,12 @@ package read
 
 import (
 	"bytes"
+	"fmt"
 	"path"
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -62,4 +64,10 @@ func QueueOf(r *LogRecord) string {
 		queue += " (transactions)" // numbered by the state table
 	}
 	return queue
+}
+
+// Finding returns a finding at the place of the record.
+func (r *LogRecord) Finding(kind finding.Kind, severity finding.Severity, format string, args ...any) finding.Finding {
+	file, offset := PlaceOf(r)
+	return finding.Finding{Kind: kind, Severity: severity, File: file, Offset: offset, Text: fmt.Sprintf(format, args...)}
 }

@@ -61,12 +61,7 @@ func (l *RecordReader) Bytes(buf []byte, off int64, size int32) []byte {
 func (l *RecordReader) Refresh() { l.segs, _ = l.dir.LogSegments(finding.Ignore) }
 
 // Start returns the physical offset at which the log begins. It is known after the first read.
-func (l *RecordReader) Start() int64 {
-	if len(l.segs) == 0 {
-		return 0
-	}
-	return l.segs[0].Start
-}
+func (l *RecordReader) Start() int64 { return storefs.StartOf(l.segs) }
 
 // Close closes the open segments. A later read opens them again.
 func (l *RecordReader) Close() {

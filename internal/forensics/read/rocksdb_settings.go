@@ -21,16 +21,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// With configManagerVersion=v1 each table has its own database, or a family of layout.SingleDatabase.
-// With v2 all tables share settingsDatabase.
-const (
-	topicsDatabase   = layout.TopicsDatabase
-	groupsDatabase   = layout.GroupsDatabase
-	offsetsDatabase  = layout.OffsetsDatabase
-	settingsDatabase = layout.SettingsDatabase
-)
-
-// rocksTable describes where RocksDB keeps the contents of one JSON file.
+// rocksTable describes where RocksDB keeps the contents of one JSON file. With configManagerVersion=v1 each table has its own
+// database, or a family of layout.SingleDatabase. With v2 all tables share layout.SettingsDatabase.
 type rocksTable struct {
 	file, member string // the file, and the member that holds the table
 	database     string // v1
@@ -41,11 +33,11 @@ type rocksTable struct {
 // rocksSettings returns, for each JSON file that RocksDB replaces, a function that renders the file.
 func (d *Dir) rocksSettings(view fs.FS) map[string]func() ([]byte, error) {
 	files := make(map[string]func() ([]byte, error))
-	shared := d.hasDatabase(settingsDatabase)
+	shared := d.hasDatabase(layout.SettingsDatabase)
 	for _, t := range []rocksTable{
-		{layout.Topics, "topicConfigTable", topicsDatabase, "topic", 3},
-		{layout.Groups, "subscriptionGroupTable", groupsDatabase, "subscriptionGroup", 4},
-		{layout.ConsumerOffsets, "offsetTable", offsetsDatabase, "consumerOffset", 1},
+		{layout.Topics, "topicConfigTable", layout.TopicsDatabase, "topic", 3},
+		{layout.Groups, "subscriptionGroupTable", layout.GroupsDatabase, "subscriptionGroup", 4},
+		{layout.ConsumerOffsets, "offsetTable", layout.OffsetsDatabase, "consumerOffset", 1},
 	} {
 		render := t.renderV1
 		if shared {
@@ -96,7 +88,7 @@ func (t rocksTable) readV1(d *Dir, dir, family, versions string) (*rowsV1, error
 				return nil, badPair(dir, p)
 			}
 			rows[string(p.Key)] = bytes.Clone(p.Value)
-			if t.database == offsetsDatabase && wrapper.OffsetTable != nil {
+			if t.database == layout.OffsetsDatabase && wrapper.OffsetTable != nil {
 				rows[string(p.Key)] = wrapper.OffsetTable
 			}
 		}
@@ -122,7 +114,7 @@ func (t rocksTable) renderV1(d *Dir) ([]byte, error) {
 		v.versions, v.counter = own.versions, own.counter
 	}
 	file := map[string]any{t.member: v.rows}
-	if t.database == groupsDatabase {
+	if t.database == layout.GroupsDatabase {
 		file["forbiddenTable"] = v.forbidden
 	}
 	if raw := v.versions[versionKey]; raw != nil {
@@ -140,7 +132,7 @@ func (t rocksTable) renderV1(d *Dir) ([]byte, error) {
 
 // renderV2 reads one table of the shared database. Its keys are 01, the table's number (2 bytes), 02 and a name.
 func (t rocksTable) renderV2(d *Dir) ([]byte, error) {
-	db, err := d.OpenDatabase(settingsDatabase)
+	db, err := d.OpenDatabase(layout.SettingsDatabase)
 	if err != nil {
 		return nil, err
 	}
@@ -151,14 +143,14 @@ func (t rocksTable) renderV2(d *Dir) ([]byte, error) {
 		}
 		name, rest := cutName(p.Key[4:])
 		switch {
-		case t.database == offsetsDatabase && addOffset(rows, name, rest, p.Value):
-		case t.database != offsetsDatabase && name != "" && len(p.Value) > 0 && json.Valid(p.Value[1:]):
+		case t.database == layout.OffsetsDatabase && addOffset(rows, name, rest, p.Value):
+		case t.database != layout.OffsetsDatabase && name != "" && len(p.Value) > 0 && json.Valid(p.Value[1:]):
 			rows[name] = json.RawMessage(bytes.Clone(p.Value[1:]))
 		default:
-			return nil, badPair(settingsDatabase, p)
+			return nil, badPair(layout.SettingsDatabase, p)
 		}
 	}
-	if t.database == topicsDatabase {
+	if t.database == layout.TopicsDatabase {
 		d.addGroupTopics(rows)
 	}
 	return json.MarshalIndent(map[string]any{t.member: rows}, "", "\t")

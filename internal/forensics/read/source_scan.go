@@ -3,6 +3,7 @@ package read
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -15,7 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // unqueuedFrom returns the physical offset from which records may lack their units, or false if the queues are complete.
@@ -26,7 +26,7 @@ func (d *Dir) unqueuedFrom(log *RecordReader, segs []derive.Segment) (int64, boo
 	case d.Clean():
 		return 0, false
 	}
-	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
+	checkpoint := d.Checkpoint()
 	if stop := d.Marker().Clean; stop != nil && stop.LogEnd < 0 && checkpoint.Physic > 0 {
 		at := max(stop.Dispatched, segs[0].Start)
 		// A log that was cut since then has zeros before that place.
@@ -57,8 +57,7 @@ func (d *Dir) Rules() *dialect.Dialect {
 
 // ZeroRules returns the rules by which opening finds torn records after an unclean stop.
 func (d *Dir) ZeroRules(rules *dialect.Dialect, segmentSize int64) *derive.ZeroRules {
-	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
-	stop := derive.Stop{DurableTime: checkpoint.Physic}     // without SameBoot: the store may be opened after a restart
+	stop := derive.Stop{DurableTime: d.Checkpoint().Physic} // without SameBoot: the store may be opened after a restart
 	if positions := d.Marker().Clean; positions != nil {
 		stop.Ours, stop.DurableOffset = positions.LogEnd < 0, positions.Dispatched
 	}
@@ -83,7 +82,7 @@ type tailScan struct {
 	heldEnd int64
 }
 
-// scannedQueue is what a scan has found of one queue. Its methods accept nil.
+// scannedQueue is what a scan has found of one queue. Covers and find accept nil.
 type scannedQueue struct {
 	name       names.Queue
 	remembered bool
@@ -147,11 +146,7 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 		_, t.end = d.pushdown.Bounds()
 	}
 	for _, queues := range t.queues {
-		for id, q := range queues {
-			if q.end == 0 {
-				delete(queues, id)
-			}
-		}
+		maps.DeleteFunc(queues, func(_ int32, q *scannedQueue) bool { return q.end == 0 })
 	}
 	return cmp.Or(failed, ctx.Err())
 }
@@ -290,9 +285,6 @@ func (q *scannedQueue) find(at int64) (physical int64, found bool) {
 
 // minFor returns the queue offset of the first place at or after a physical offset, or else end.
 func (q *scannedQueue) minFor(physical, end int64) int64 {
-	if q == nil {
-		return end
-	}
 	i, _ := slices.BinarySearchFunc(q.places, physical, func(p scannedPlace, at int64) int { return cmp.Compare(p.physical, at) })
 	if i == len(q.places) {
 		return end

@@ -61,16 +61,11 @@ func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(finding.Findi
 				err = o.Wait(ctx)
 			}
 			switch {
-			case errors.Is(err, finding.ErrStop):
+			case err == nil:
+			case errors.Is(err, finding.ErrStop), ctx.Err() != nil:
 				return
-			case err != nil && ctx.Err() != nil:
+			case !yield(LogRecord{}, err), o.Wait(ctx) != nil:
 				return
-			case err != nil && !yield(LogRecord{}, err):
-				return
-			case err != nil:
-				if o.Wait(ctx) != nil {
-					return
-				}
 			}
 		}
 	}
@@ -135,11 +130,7 @@ func (t *tailer) readSegment(ctx context.Context, l *LogFile) (more bool, err er
 			if err := ctx.Err(); err != nil {
 				return false, err
 			}
-			r := LogRecord{File: l.Segment.File, Record: *l.Record()}
-			if f, bad := l.checkPropertyCRC(); bad {
-				r.Damaged = DamagedCRC
-				t.report(f)
-			}
+			r := l.current(t.report)
 			if t.o.WholeBatches {
 				if b, err := batches.OfWalk(&r); err != nil {
 					return false, err

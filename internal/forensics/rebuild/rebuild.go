@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -158,10 +159,7 @@ func (b *builder) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.log.SegmentSize = size
-	if len(segs) > 0 {
-		b.log.Start = segs[0].Start
-	}
+	b.log.Start, b.log.SegmentSize = storefs.StartOf(segs), size
 	p := b.progress
 	if err := p.Log.verify(ctx, b.dir, segs, p.Options.From); err != nil {
 		return err
@@ -269,9 +267,7 @@ func (b *builder) run(ctx context.Context) error {
 			return false
 		}
 		if batch.State == read.BatchUnfinished {
-			f := read.UnfinishedFinding(batch, finding.Info, "the rebuild leaves it out")
-			f.File, f.Offset = read.PlaceOf(r)
-			b.deliver(f)
+			b.deliver(read.UnfinishedFinding(r, batch, finding.Info, "the rebuild leaves it out"))
 			return false
 		}
 		queueMatches := part.Queue == nil || r.QueueID == *part.Queue

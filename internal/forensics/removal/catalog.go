@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
@@ -59,10 +60,12 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 	}
 	if needsScan {
 		d = d.Narrow(&pushdown.Query{Topic: pushdown.Named(names.CatalogTopic)})
-		err = cmp.Or(err, d.EachServed(ctx, max(0, c.Last.At), func(record *read.LogRecord) {
+		records := d.Log(ctx, read.LogRange{From: max(0, c.Last.At)}, finding.Ignore)
+		err = cmp.Or(err, d.EachServed(ctx, records, func(record *read.LogRecord) error {
 			if end := c.source.ScanEnd; end == 0 || record.PhysicalOffset < end {
 				r.apply(record)
 			}
+			return nil
 		}))
 	}
 	return c, cmp.Or(ctx.Err(), err)
@@ -89,9 +92,7 @@ func (c *catalogReader) loadFiles() error {
 	if err != nil {
 		return err
 	}
-	if len(segs) > 0 {
-		c.LogStart = segs[0].Start
-	}
+	c.LogStart = storefs.StartOf(segs)
 	c.ends = derive.NextOffsets{}
 	for k, next := range c.dir.Ends().All() {
 		c.ends.Raise(k.Topic, k.ID, next)
@@ -157,12 +158,8 @@ func (c *Catalog) Floors(topic string) map[int32]int64 {
 	}
 	floors = map[int32]int64{}
 	maps.Copy(floors, c.ends[topic])
-	queues, _, _ := c.dir.QueueTree(derive.QueueDir, read.QueueFilter{Topic: topic}, finding.Ignore)
-	ids := c.source.ScannedIDs(topic)
-	for _, q := range queues {
-		ids = append(ids, q.QueueID)
-	}
-	for _, id := range ids {
+	ids, _ := c.dir.QueueIDs(topic)
+	for _, id := range append(ids, c.source.ScannedIDs(topic)...) {
 		if floor, err := c.floorOf(topic, id); err != nil {
 			delete(floors, id)
 		} else {
@@ -230,10 +227,5 @@ func (lostQueue) MinFor(int64) (int64, error) { return 0, nil }
 
 // BadRecord returns the finding for a record of the catalog that cannot be used.
 func BadRecord(r *read.LogRecord, err error) finding.Finding {
-	f := finding.Finding{
-		Kind: finding.BadCatalogRecord, Severity: finding.Warning,
-		Text: fmt.Sprintf("the record at %d: %v", r.PhysicalOffset, err),
-	}
-	f.File, f.Offset = read.PlaceOf(r)
-	return f
+	return r.Finding(finding.BadCatalogRecord, finding.Warning, "the record at %d: %v", r.PhysicalOffset, err)
 }

@@ -9,12 +9,14 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/message"
@@ -106,6 +108,10 @@ type topicShare struct {
 	queues map[int32]*queueShare
 }
 
+func newTopicShare(name string) *topicShare {
+	return &topicShare{Name: name, queues: make(map[int32]*queueShare)}
+}
+
 // queueShare is a queue's share and the range of its queue offsets.
 type queueShare struct {
 	Share
@@ -133,9 +139,7 @@ func (s *counter) countLog(ctx context.Context) error {
 			use.Missing += seg.Start - segs[i-1].End()
 		}
 	}
-	if len(segs) > 0 {
-		use.Start, use.End = segs[0].Start, segs[0].Start
-	}
+	use.Start, use.End = storefs.StartOf(segs), storefs.StartOf(segs)
 	var lost []finding.Finding // ranges without a record, at most finding.MaxKept
 	inLog := func(f finding.Finding) {
 		if f.From < f.To && f.Kind != finding.Gap && len(lost) < finding.MaxKept {
@@ -163,10 +167,9 @@ func (s *counter) countLog(ctx context.Context) error {
 		if n%4096 == 0 && s.o.Progress != nil {
 			s.o.Progress(done, use.Bytes)
 		}
-		if r.Damaged != "" {
-			continue
+		if r.Damaged == "" {
+			s.countRecord(&r)
 		}
-		s.countRecord(&r)
 	}
 	for _, f := range lost {
 		n := max(0, min(f.To, use.End)-f.From)
@@ -176,12 +179,7 @@ func (s *counter) countLog(ctx context.Context) error {
 		use.Damaged += n
 	}
 	for _, seg := range segs {
-		switch {
-		case seg.Start >= use.End:
-			use.Slack += seg.Length
-		case seg.End() > use.End:
-			use.Slack += seg.End() - use.End
-		}
+		use.Slack += max(0, seg.End()-max(seg.Start, use.End))
 	}
 	// The remaining bytes are blanks.
 	use.Blanks = max(0, use.Bytes-use.Records-use.Damaged-use.Slack)
@@ -209,17 +207,22 @@ func (s *counter) countRecord(r *read.LogRecord) {
 	hour := r.StoreTimestamp / time.Hour.Milliseconds()
 	h := s.hours[hour]
 	if h == nil {
-		if len(s.hours) >= maxShares {
-			hour = -1
-		}
-		if h = s.hours[hour]; h == nil {
-			h = &Share{Name: hourName(hour)}
-			s.hours[hour] = h
-		}
+		h = addShare(s.hours, hour, -1, func(hour int64) *Share { return &Share{Name: hourName(hour)} })
 	}
 	h.add(r)
 	s.sizes[bits.Len32(uint32(len(r.Body)))].add(r)
 	s.countTag(r)
+}
+
+// addShare returns the share for a new key. Beyond maxShares, that is the share of the others.
+func addShare[K comparable, S any](shares map[K]*S, key, others K, create func(K) *S) *S {
+	if len(shares) >= maxShares {
+		key = others
+	}
+	if shares[key] == nil {
+		shares[key] = create(key)
+	}
+	return shares[key]
 }
 
 func hourName(hour int64) string {
@@ -236,13 +239,7 @@ func (s *counter) countTag(r *read.LogRecord) {
 	}
 	t := s.tags[string(name)]
 	if t == nil {
-		if len(s.tags) >= maxShares {
-			name = []byte(Others)
-		}
-		if t = s.tags[string(name)]; t == nil {
-			t = &Share{Name: string(name)}
-			s.tags[t.Name] = t
-		}
+		t = addShare(s.tags, string(name), Others, func(name string) *Share { return &Share{Name: name} })
 	}
 	t.add(r)
 }
@@ -251,14 +248,7 @@ func (s *counter) countTag(r *read.LogRecord) {
 func (s *counter) countTopic(r *read.LogRecord, removed bool) {
 	t := s.topics[string(r.Topic)]
 	if t == nil {
-		name := string(r.Topic)
-		if len(s.topics) >= maxShares {
-			name = Others
-		}
-		if t = s.topics[name]; t == nil {
-			t = &topicShare{Name: name, queues: make(map[int32]*queueShare)}
-			s.topics[name] = t
-		}
+		t = addShare(s.topics, string(r.Topic), Others, newTopicShare)
 	}
 	t.add(r)
 	q := t.queues[r.QueueID]
@@ -304,19 +294,16 @@ func (s *counter) countUnits(ctx context.Context) error {
 			use.Bytes += seg.Length
 		}
 	}
-	used := int64(0)
 	for u := range finding.Readable(ctx, derive.QueueDir, s.dir.Queues(ctx, read.QueueFilter{}, finding.Ignore), s.reportOnce) {
 		switch {
 		case u.Batch != nil:
 		case u.IsFiller():
 			use.Fillers++
-			used += 20
 		default:
 			use.Units++
-			used += 20
 		}
 	}
-	use.Slack = use.Bytes - used
+	use.Slack = use.Bytes - (use.Fillers+use.Units)*consumequeue.UnitSize
 	for _, t := range s.topics {
 		for _, q := range t.queues {
 			if n := q.end - q.first - q.count; n > 0 && s.o.Filter.Since == 0 && s.o.Filter.Until == 0 && s.o.Filter.Where == nil {
@@ -341,9 +328,7 @@ func (s *counter) countIndex(ctx context.Context) error {
 			chains := make([]int32, x.Shape.Slots) // bounded by the file's size
 			for e, err := range x.Entries() {
 				if err != nil {
-					if err := finding.Tolerate(ctx, x.File, err, s.reportOnce); err != nil {
-						return err
-					}
+					_ = finding.Tolerate(ctx, x.File, err, s.reportOnce) // the list of files ends with ctx
 					break
 				}
 				slot := index.Slot(e.KeyHash, x.Shape.Slots)

@@ -99,3 +99,11 @@ func (t Tree) ZeroFile(seg derive.Segment) bool {
 	at, err := f.NextByte(0, seg.Length)
 	return err == nil && at >= seg.Length
 }
+
+// StartOf returns the position at which some segments begin, or 0 if there are none.
+func StartOf(segs []derive.Segment) int64 {
+	if len(segs) == 0 {
+		return 0
+	}
+	return segs[0].Start
+}

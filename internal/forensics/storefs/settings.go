@@ -7,9 +7,11 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
+	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Settings holds the tables that a broker keeps under config. A missing or damaged table is empty.
@@ -29,6 +31,11 @@ type Table interface {
 // Tables returns pointers to the four tables, for [Tree.LoadTable].
 func (s *Settings) Tables() []Table {
 	return []Table{&s.Topics, &s.Groups, &s.Offsets, &s.Delays}
+}
+
+// Owners returns the tables that tell whose a retry topic is.
+func (s *Settings) Owners() consumption.Tables {
+	return consumption.Tables{Offsets: &s.Offsets, Topics: &s.Topics, Groups: &s.Groups}
 }
 
 // LoadTable reads one table. It reports damage and the use of a backup as findings, and returns read errors.
@@ -74,4 +81,10 @@ func (t Tree) Marker() *ownfile.Marker {
 		return &ownfile.Marker{}
 	}
 	return marker
+}
+
+// Checkpoint returns the store's checkpoint. One that cannot be read is zero, and so claims nothing.
+func (t Tree) Checkpoint() recovery.Checkpoint {
+	checkpoint, _, _ := recovery.ReadCheckpoint(t.Mapped())
+	return checkpoint
 }

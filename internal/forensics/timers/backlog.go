@@ -41,10 +41,8 @@ func (s *groupSource) QueueIDs(topic string) []int32 {
 	}
 	ids = s.own.ScannedIDs(topic)
 	if consumequeue.CheckName(topic, 0) == nil {
-		found, err := s.dir.QueueFiles(read.QueueFilter{Topic: topic})
-		for _, files := range found {
-			ids = append(ids, files.QueueID)
-		}
+		found, err := s.dir.QueueIDs(topic)
+		ids = append(ids, found...)
 		s.err = cmp.Or(s.err, err)
 	}
 	slices.Sort(ids)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
@@ -83,11 +84,12 @@ func (t *state) adopt(ctx context.Context) (err error) {
 		},
 		Search: func(from int64, yield func(*commitlog.Record) bool) error {
 			more := true
-			return t.dir.EachServed(ctx, from, func(r *read.LogRecord) {
+			return t.dir.EachServed(ctx, t.dir.Log(ctx, read.LogRange{From: from}, finding.Ignore), func(r *read.LogRecord) error {
 				kept := t.ScanEnd == 0 || r.PhysicalOffset < t.ScanEnd
 				if more && kept {
 					more = yield(&r.Record)
 				}
+				return nil
 			})
 		},
 	})

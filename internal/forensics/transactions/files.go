@@ -8,7 +8,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/forensics/unitfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -39,12 +38,7 @@ func StateTable(ctx context.Context, d *read.Dir, report func(finding.Finding)) 
 				return yield(StateRecord{at.Index, e.Record, at.File, at.Offset}, err)
 			},
 		}
-		segs, err := transactionFiles(d, derive.StateTableDir, report)
-		if err != nil {
-			yield(StateRecord{}, err)
-			return
-		}
-		w.Run(ctx, segs)
+		w.RunFolder(ctx, derive.StateTableDir)
 	}
 }
 
@@ -69,12 +63,7 @@ func RedoLog(ctx context.Context, d *read.Dir, report func(finding.Finding)) ite
 		for _, dir := range []string{path.Dir(path.Dir(derive.RedoLogDir)), path.Dir(derive.RedoLogDir)} {
 			reportSiblings(d, dir, derive.RedoLogDir, report)
 		}
-		segs, err := transactionFiles(d, derive.RedoLogDir, report)
-		if err != nil {
-			yield(RedoUnit{}, err)
-			return
-		}
-		w.Run(ctx, segs)
+		w.RunFolder(ctx, derive.RedoLogDir)
 	}
 }
 
@@ -89,14 +78,6 @@ func reportSiblings(d *read.Dir, dir, below string, report func(finding.Finding)
 			report(finding.Foreign(name, "the redo log has only one queue"))
 		}
 	}
-}
-
-func transactionFiles(d *read.Dir, dir string, report func(finding.Finding)) ([]derive.Segment, error) {
-	segs, err := d.ListSegments(dir, report)
-	if err == nil {
-		storefs.CheckRun(segs, derive.CommonSize(segs).Bytes, d.ZeroFile, report)
-	}
-	return segs, err
 }
 
 // StateText describes a record of the state table for a finding.

@@ -38,6 +38,17 @@ type Place struct {
 	Offset int64 // bytes from the start of file
 }
 
+// RunFolder visits the segments of a folder. It also reports foreign names, wrong lengths and gaps among them.
+func (w *Walk[U]) RunFolder(ctx context.Context, dir string) {
+	segs, err := w.Tree.ListSegments(dir, w.Report)
+	if err != nil {
+		w.Yield(Place{}, *new(U), err)
+		return
+	}
+	storefs.CheckRun(segs, derive.CommonSize(segs).Bytes, w.Tree.ZeroFile, w.Report)
+	w.Run(ctx, segs)
+}
+
 // Run visits all segments and reports whether to continue.
 func (w *Walk[U]) Run(ctx context.Context, segs []derive.Segment) bool {
 	for _, seg := range segs {

@@ -74,9 +74,7 @@ func (w *tracer) supersedes(r, earlier *read.LogRecord) bool {
 // followLevel traces a record in a delay level. delivered may be nil.
 func (w *tracer) followLevel(ctx context.Context, waits, delivered *read.LogRecord) error {
 	level, due := w.delayOf(waits)
-	if err := w.stepAt(waits, "delay", StepOK, "%s, level %d, due %s", archived.Describe(&waits.Record), level, finding.Time(due)); err != nil {
-		return err
-	}
+	_ = w.stepAt(waits, "delay", StepOK, "%s, level %d, due %s", archived.Describe(&waits.Record), level, finding.Time(due))
 	arrived := func() error {
 		return w.stepAt(delivered, "delivery after the delay", StepOK, "%s", archived.Describe(&delivered.Record))
 	}

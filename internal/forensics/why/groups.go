@@ -24,13 +24,9 @@ func (w *tracer) checkSettings(r *read.LogRecord) error {
 		case r.QueueID >= t.ReadQueues && !w.isJob(r):
 			return w.step("topic", StepBroken, w.Topics.File(), 0, "topic %s has readQueueNums %d: no consumer reads queue %d", topic, t.ReadQueues, r.QueueID)
 		}
-		if err := w.step("topic", StepOK, w.Topics.File(), 0, "readable, %d read queues", t.ReadQueues); err != nil {
-			return err
-		}
+		_ = w.step("topic", StepOK, w.Topics.File(), 0, "readable, %d read queues", t.ReadQueues)
 	} else if !ok && w.Topics.Table.Len() > 0 && read.NeedsTopicEntry(topic) {
-		if err := w.step("topic", StepNote, w.Topics.File(), 0, "topic %s is not listed: consumers get no route to it until it is created", topic); err != nil {
-			return err
-		}
+		_ = w.step("topic", StepNote, w.Topics.File(), 0, "topic %s is not listed: consumers get no route to it until it is created", topic)
 	}
 	if g, ok := w.Groups.Table.Get(w.q.Group); ok && !g.ConsumeEnable && !w.isJob(r) { // a worker can still finish it
 		return w.step("group", StepBroken, w.Groups.File(), 0, "group %s may not consume (consumeEnable is false); `storectl group resume` ends the pause", w.q.Group)

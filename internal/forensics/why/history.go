@@ -38,10 +38,6 @@ func positionOf(r *read.LogRecord) position {
 	return position{names.Queue{Topic: string(r.Topic), ID: r.QueueID}, r.QueueOffset}
 }
 
-func (w *tracer) owners() consumption.Tables {
-	return consumption.Tables{Offsets: &w.Offsets, Topics: &w.Topics, Groups: &w.Groups}
-}
-
 // readHistory fills w.history once, and completes w.copies. It reports the files that it cannot read.
 func (w *tracer) readHistory(ctx context.Context, r *read.LogRecord) error {
 	if w.history != nil {

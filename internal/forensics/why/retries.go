@@ -30,7 +30,7 @@ func (w *tracer) ownerOf(r *read.LogRecord) string {
 	if place, ok := pops.ScheduledRetry(&r.Record); ok && string(r.Topic) == names.ScheduleTopic {
 		return place.Name
 	}
-	return w.owners().Owner(string(r.Topic), &r.Record)
+	return w.Owners().Owner(string(r.Topic), &r.Record)
 }
 
 // nextFor returns the first copy after r that is meant for a group, or nil.
@@ -48,7 +48,7 @@ func (w *tracer) nextFor(r *read.LogRecord, group string) *read.LogRecord {
 }
 
 func (w *tracer) isTopicCopyFor(r *read.LogRecord, group string) bool {
-	return isDeliverable(r) && w.owners().Reads(group, string(r.Topic))
+	return isDeliverable(r) && w.Owners().Reads(group, string(r.Topic))
 }
 
 // hasFailed reports whether a retry or a dead letter has taken the place of a record.

@@ -40,9 +40,7 @@ type TraceOptions struct {
 // message's records in all topics, from the end of its transaction, and from the trace topic. The result is empty
 // for an unknown message. Trace reports any damage that it meets.
 func Trace(ctx context.Context, d *read.Dir, id string, o TraceOptions, report func(finding.Finding)) ([]Event, error) {
-	if o.Topic == "" {
-		o.Topic = trace.Topic
-	}
+	o.Topic = cmp.Or(o.Topic, trace.Topic)
 	w := &tracer{dir: d, q: Request{ID: id, MaxScan: o.MaxScan}, why: &Result{Break: -1}, report: report}
 	if err := w.locate(ctx); err != nil && !errors.Is(err, finding.ErrStop) {
 		return nil, err
@@ -60,7 +58,7 @@ func Trace(ctx context.Context, d *read.Dir, id string, o TraceOptions, report f
 			return nil, err
 		}
 		t.addRecord(r, batch)
-		if unique := string(message.Lookup(r.Properties, message.PropertyUniqueKey)); unique != "" && !slices.Contains(ids, unique) {
+		if unique := uniqueKey(r); unique != "" && !slices.Contains(ids, unique) {
 			ids = append(ids, unique)
 		}
 		if !names.OfHalves(string(r.Topic)) {
@@ -141,14 +139,12 @@ func (t *timeline) addTraces(ctx context.Context, id string, o TraceOptions, rep
 		}
 		body, err := read.PlainBody(&r.Record)
 		if err != nil {
-			file, offset := read.PlaceOf(&r)
-			report(finding.Finding{Kind: finding.BadFile, Severity: finding.Warning, File: file, Offset: offset, Text: "trace message: " + err.Error()})
+			report(r.Finding(finding.BadFile, finding.Warning, "trace message: %v", err))
 			continue
 		}
 		for c, err := range trace.Decode(body) {
 			if err != nil {
-				file, offset := read.PlaceOf(&r)
-				report(finding.Finding{Kind: finding.BadFile, Severity: finding.Warning, File: file, Offset: offset, Text: err.Error()})
+				report(r.Finding(finding.BadFile, finding.Warning, "%v", err))
 				continue
 			}
 			if traces.IsAbout(&c, id) {

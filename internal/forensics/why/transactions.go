@@ -22,9 +22,7 @@ func (w *tracer) followPrepared(ctx context.Context) error {
 			return w.findOutcome(ctx, &r)
 		case message.FlagCommit:
 			if p, ok, err := w.dir.RecordAt(r.PreparedTransactionOffset, finding.Ignore); err == nil && ok && p.SysFlag.Transaction() == message.FlagPrepared {
-				if err := w.stepAt(&p, "prepared message", StepOK, "%s, committed by the record at %d", archived.Describe(&p.Record), r.PhysicalOffset); err != nil {
-					return err
-				}
+				_ = w.stepAt(&p, "prepared message", StepOK, "%s, committed by the record at %d", archived.Describe(&p.Record), r.PhysicalOffset)
 			}
 		}
 	}
@@ -34,9 +32,7 @@ func (w *tracer) followPrepared(ctx context.Context) error {
 // findOutcome looks for the commit or rollback of a 3.1 prepared message.
 func (w *tracer) findOutcome(ctx context.Context, r *read.LogRecord) error {
 	group := string(message.Lookup(r.Properties, message.PropertyProducerGroup))
-	if err := w.stepAt(r, "prepared message", StepOK, "%s, number %d in the state table, producer group %q", archived.Describe(&r.Record), r.QueueOffset, group); err != nil {
-		return err
-	}
+	_ = w.stepAt(r, "prepared message", StepOK, "%s, number %d in the state table, producer group %q", archived.Describe(&r.Record), r.QueueOffset, group)
 	for e, err := range w.dir.Log(ctx, read.LogRange{From: r.PhysicalOffset + int64(r.Size)}, w.report) {
 		if err != nil {
 			return err
@@ -94,9 +90,7 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	if len(checks) > 0 {
 		remark = ", the producer was asked " + string(checks) + " times"
 	}
-	if err := w.stepAt(h, "half message", StepOK, "%s, for %s/%d, producer group %q%s", archived.Describe(&h.Record), t.Topic, t.QueueID, t.Group, remark); err != nil {
-		return err
-	}
+	_ = w.stepAt(h, "half message", StepOK, "%s, for %s/%d, producer group %q%s", archived.Describe(&h.Record), t.Topic, t.QueueID, t.Group, remark)
 	arrived := func() error {
 		return w.stepAt(committed, "end of the transaction", StepOK, "committed: %s", archived.Describe(&committed.Record))
 	}

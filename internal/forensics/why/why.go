@@ -233,10 +233,7 @@ func (w *tracer) explainAbsence(ctx context.Context, looked *find.Looked) error 
 	if err != nil {
 		return err
 	}
-	start := int64(0)
-	if len(segs) > 0 {
-		start = segs[0].Start
-	}
+	start := storefs.StartOf(segs)
 	if _, off, err := message.ParseOffsetID(w.q.ID); err == nil && off >= 0 && off < start {
 		return w.step("record", StepBroken, "", 0, "the log begins at %d: the record at %d was removed or never stored here", start, off)
 	}
@@ -343,9 +340,7 @@ func (w *tracer) checkUnit(ctx context.Context, r *read.LogRecord) error {
 	case u.Size != r.Size:
 		return w.step("queue unit", StepBroken, u.File, u.Offset+8, "the unit states %d bytes, but the record has %d", u.Size, r.Size)
 	}
-	if err := w.step("queue unit", StepOK, u.File, u.Offset, "points to the record"); err != nil {
-		return err
-	}
+	_ = w.step("queue unit", StepOK, u.File, u.Offset, "points to the record")
 	if r.SysFlag.Has(message.FlagInnerBatch) {
 		return w.stepAt(r, "tags code", StepNote, "a batch: its unit has one tags code for all its messages")
 	}

@@ -4,15 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"path"
 	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -40,7 +38,7 @@ type Log struct {
 func Open(fsys mappedfile.FS, dir, data string) (*Log, error) {
 	l := &Log{fsys: fsys, dir: dir, data: data, CommittedIndex: -1, last: Header{Index: -1}}
 	for _, name := range []string{"checkpoint", "checkpoint.bak"} {
-		if err := l.readCheckpoint(path.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := l.readCheckpoint(path.Join(dir, name)); err != nil {
 			return nil, err
 		}
 	}
@@ -74,18 +72,14 @@ func follows(previous, h Header) bool {
 
 // readCheckpoint sets CommittedIndex unless it is already known.
 func (l *Log) readCheckpoint(name string) error {
-	f, err := l.fsys.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return err
-	}
-	b, err := io.ReadAll(io.NewSectionReader(f, 0, 4096))
+	b, err := safefile.ReadPrefix(l.fsys, name, 4096)
 	for line := range strings.Lines(string(b)) {
 		value, ok := strings.CutPrefix(strings.TrimSpace(line), "committedIndex=")
 		if n, err := strconv.ParseInt(value, 10, 64); ok && err == nil && l.CommittedIndex < 0 {
 			l.CommittedIndex = max(n, -1)
 		}
 	}
-	return errors.Join(err, f.Close())
+	return err
 }
 
 // Last returns the header of the last known entry. Its Index is -1 if the log has no entry.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -43,11 +44,7 @@ func LoadIdleQueues(fsys mappedfile.FS) (q IdleQueues, damaged, err error) {
 	if damaged != nil {
 		return IdleQueues{}, fmt.Errorf("%s: %w", layout.Ends, damaged), nil
 	}
-	for key, at := range file.Queues {
-		if at < 0 {
-			delete(file.Queues, key)
-		}
-	}
+	maps.DeleteFunc(file.Queues, func(_ string, at int64) bool { return at < 0 })
 	if file.Queues == nil {
 		file.Queues = IdleQueues{}
 	}

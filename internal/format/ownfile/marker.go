@@ -141,19 +141,14 @@ func SaveMarker(fsys mappedfile.FS, m *Marker) error {
 	return replaceFile(fsys, layout.Marker, b)
 }
 
-// OverwriteMarker writes the marker in place, for a disk without room for a second file. If the file is missing, the
-// error matches fs.ErrNotExist. A power cut may leave it unreadable, which counts as missing.
-func OverwriteMarker(fsys mappedfile.FS, m *Marker) error {
+// OverwriteMarker writes the marker in place, for a disk without room for a second file. It makes a single write, which a kill
+// cannot split. If the file is missing, the error matches fs.ErrNotExist. A power cut may leave it unreadable, which counts as missing.
+func OverwriteMarker(fsys mappedfile.FS, m *Marker) (err error) {
 	b, err := m.encode()
 	if err != nil {
 		return err
 	}
-	return overwrite(fsys, layout.Marker, b)
-}
-
-// overwrite replaces the JSON in an existing file with a single write, which a kill cannot split.
-func overwrite(fsys mappedfile.FS, name string, b []byte) (err error) {
-	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
+	f, err := fsys.OpenFile(layout.Marker, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"crypto/cipher"
 	"iter"
 	"math"
+
+	"github.com/rocketstore/rocketstore/internal/format/codec"
 )
 
 const (
@@ -61,37 +63,37 @@ func (k *Keys) OpenDirectory(n Name, footer []byte) (*Directory, error) {
 }
 
 func (d *Directory) decode(content []byte) bool {
-	f := fields{b: content}
-	d.Uploader, d.SegmentSize, d.Irregular = uint64(f.number()), f.number(), f.between(0, 1) == 1
+	f := new(codec.NewReader(content))
+	d.Uploader, d.SegmentSize, d.Irregular = uint64(number(f)), number(f), f.Varint(0, 1) == 1
 	most := min(maxParts, int64(len(content)))
-	d.loose, d.blocks = int(f.between(0, most)), int(f.between(0, most))
-	d.parts = make([]part, d.loose+d.blocks+int(f.between(0, most)))
+	d.loose, d.blocks = int(f.Varint(0, most)), int(f.Varint(0, most))
+	d.parts = make([]part, d.loose+d.blocks+int(f.Varint(0, most)))
 	log := d.Name.To - d.Name.From
 	left := log + runHead + log/maxBlock*runHead + log/8 // each run of loose bytes has a head
 	for i := range d.parts {
 		p := &d.parts[i]
-		p.at, p.size = d.size, f.between(frameHead, d.Name.MaxSize()-d.size)
+		p.at, p.size = d.size, f.Varint(frameHead, d.Name.MaxSize()-d.size)
 		if i < d.loose+d.blocks {
-			p.length = f.between(1, left)
+			p.length = f.Varint(1, left)
 			left -= p.length
 		} else {
-			p.length = f.between(0, p.size)
+			p.length = f.Varint(0, p.size)
 		}
-		p.crc, d.size = uint32(f.between(0, math.MaxUint32)), d.size+p.size
+		p.crc, d.size = uint32(f.Varint(0, math.MaxUint32)), d.size+p.size
 	}
-	d.rows = f.b
-	for r := (Row{}); len(f.b) > 0; {
-		f.nextRow(&r, d.blocks)
+	d.rows = f.Rest()
+	for r := (Row{}); f.More(); {
+		nextRow(f, &r, d.blocks)
 	}
-	return !f.bad && inOneSegment(d.Name, d.SegmentSize)
+	return f.Err() == nil && inOneSegment(d.Name, d.SegmentSize)
 }
 
 // Rows yields the rows, ordered by topic, queue and block. Each is valid until the next.
 func (d *Directory) Rows() iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
 		var r Row
-		for f := (fields{b: d.rows}); len(f.b) > 0; {
-			f.nextRow(&r, d.blocks)
+		for f := new(codec.NewReader(d.rows)); f.More(); {
+			nextRow(f, &r, d.blocks)
 			if !yield(&r) {
 				return
 			}

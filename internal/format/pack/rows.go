@@ -3,8 +3,10 @@ package pack
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/codec"
 )
 
 // Row describes the records of one queue in one block. The bounds are inclusive, and hold whatever the records state.
@@ -49,16 +51,16 @@ func (w *rowWriter) flush() {
 }
 
 // nextRow turns a row into the next one.
-func (f *fields) nextRow(r *Row, blocks int) {
-	if n := f.between(-1, int64(len(f.b))); n >= 0 {
-		r.Topic = f.bytes(n)
+func nextRow(f *codec.Reader, r *Row, blocks int) {
+	if n := f.Varint(-1, int64(len(f.Rest()))); n >= 0 {
+		r.Topic = f.Bytes(uint64(n))
 	}
-	r.QueueID += int32(f.number())
-	r.Block += int(f.between(0, int64(blocks-r.Block-1)))
-	r.First += f.number()
-	r.Last = r.First + f.number()
-	r.Oldest += f.number()
-	r.Time += f.number()
+	r.QueueID += int32(number(f))
+	r.Block += int(f.Varint(0, int64(blocks-r.Block-1)))
+	r.First += number(f)
+	r.Last = r.First + number(f)
+	r.Oldest += number(f)
+	r.Time += number(f)
 }
 
 func appendNumbers(b []byte, numbers ...int64) []byte {
@@ -68,35 +70,4 @@ func appendNumbers(b []byte, numbers ...int64) []byte {
 	return b
 }
 
-// fields reads signed varints. After the first invalid one, it has no bytes left and returns the lowest allowed values.
-type fields struct {
-	b   []byte
-	bad bool
-}
-
-func (f *fields) number() int64 {
-	v, n := binary.Varint(f.b)
-	if n <= 0 {
-		*f = fields{bad: true}
-		return 0
-	}
-	f.b = f.b[n:]
-	return v
-}
-
-func (f *fields) between(low, high int64) int64 {
-	if v := f.number(); !f.bad && v >= low && v <= high {
-		return v
-	}
-	*f = fields{bad: true}
-	return low
-}
-
-func (f *fields) bytes(n int64) (b []byte) {
-	if n > int64(len(f.b)) {
-		*f = fields{bad: true}
-		return nil
-	}
-	b, f.b = f.b[:n], f.b[n:]
-	return b
-}
+func number(f *codec.Reader) int64 { return f.Varint(math.MinInt64, math.MaxInt64) }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -21,12 +22,8 @@ type Options struct {
 	FS  mappedfile.FS // if set, the content of Dir, which is then only a name
 }
 
-// Notice is something unusual that opening has found.
-type Notice struct {
-	File string // as [Dir.Show] returns it
-	Text string
-	Loss bool // messages are missing
-}
+// Notice is something unusual that opening has found. Its file is as [Dir.Show] returns it.
+type Notice = compactlog.Notice
 
 // Dir is the tiered storage of one store.
 type Dir struct {
@@ -35,7 +32,6 @@ type Dir struct {
 	outside     string // Options.Dir
 	root        string
 	listed      listing
-	topicIDs    map[string]int32
 	current     bool // the metadata is neither missing, damaged nor a backup
 
 	names, leftover []Name
@@ -85,7 +81,7 @@ func Open(store mappedfile.FS, o Options) (_ *Dir, err error) {
 
 func (d *Dir) load(candidates []string) error {
 	m, problem := loadMetadata(d.store)
-	d.current, d.topicIDs = problem == nil, m.topicIDs
+	d.current = problem == nil
 	if problem != nil {
 		d.notices = append(d.notices, Notice{File: MetadataFile, Text: fmt.Sprintf(
 			"cannot be read (%v); all files of tiered storage count, but RocketMQ knows only those that it or its backup lists", problem)})
@@ -100,7 +96,7 @@ func (d *Dir) load(candidates []string) error {
 	if d.current {
 		names = append(names, d.listed.queues()...)
 	}
-	slices.SortFunc(names, compareNames)
+	slices.SortFunc(names, Name.Compare)
 	for _, n := range slices.Compact(names) {
 		if err := d.addQueue(n); err != nil {
 			return err
@@ -151,7 +147,7 @@ func (d *Dir) Queues() []Name { return d.names }
 
 // Has reports whether a queue is one of [Dir.Queues].
 func (d *Dir) Has(n Name) bool {
-	_, ok := slices.BinarySearchFunc(d.names, n, compareNames)
+	_, ok := slices.BinarySearchFunc(d.names, n, Name.Compare)
 	return ok
 }
 

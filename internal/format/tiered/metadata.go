@@ -17,8 +17,7 @@ import (
 
 // metadata is what RocketMQ remembers about its uploads.
 type metadata struct {
-	brokers  map[string]listing
-	topicIDs map[string]int32
+	brokers map[string]listing
 }
 
 // listing holds the files of one broker, sorted by position.
@@ -46,7 +45,7 @@ func loadMetadata(store mappedfile.FS) (m metadata, problem error) {
 }
 
 func decodeMetadata(b []byte) (metadata, error) {
-	m, r := metadata{map[string]listing{}, map[string]int32{}}, fastjson.NewFileReader(b)
+	m, r := metadata{map[string]listing{}}, fastjson.NewFileReader(b)
 	missing := errors.New("it has no commitLogFileSegmentTable")
 	r.Object(func(table string) {
 		switch table {
@@ -58,7 +57,7 @@ func decodeMetadata(b []byte) (metadata, error) {
 		case "indexFileSegmentTable":
 			m.readTable(r, Keys)
 		case "topicMetadataTable":
-			r.Object(func(topic string) { m.readTopic(r, strings.Clone(topic)) })
+			r.Object(func(string) { checkTopic(r) })
 		default:
 			r.Skip()
 		}
@@ -66,10 +65,11 @@ func decodeMetadata(b []byte) (metadata, error) {
 	return m, cmp.Or(r.Err(), r.End(), missing)
 }
 
-func (m metadata) readTopic(r *fastjson.Reader, topic string) {
+// checkTopic fails for a topic id that is no number. Nothing needs the id, because each record names its topic.
+func checkTopic(r *fastjson.Reader) {
 	r.Object(func(field string) {
 		if field == "topicId" {
-			m.topicIDs[topic] = int32(r.Int64())
+			r.Int64()
 		} else {
 			r.Skip()
 		}
@@ -123,7 +123,7 @@ func (l listing) queues() (names []Name) {
 			names = append(names, f.Name)
 		}
 	}
-	slices.SortFunc(names, compareNames)
+	slices.SortFunc(names, Name.Compare)
 	return names
 }
 

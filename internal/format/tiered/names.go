@@ -1,14 +1,13 @@
 package tiered
 
 import (
-	"cmp"
 	"crypto/md5" //nolint:gosec // RocketMQ's file names
 	"encoding/hex"
-	"fmt"
 	"path"
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -37,21 +36,12 @@ const (
 )
 
 // Name identifies a queue.
-type Name struct {
-	Topic   string
-	QueueID int32
-}
-
-func (n Name) String() string { return fmt.Sprintf("%s/%d", n.Topic, n.QueueID) }
-
-func compareNames(a, b Name) int {
-	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.QueueID, b.QueueID))
-}
+type Name = compactlog.Name
 
 // parseName reads the last two parts of a path.
 func parseName(p string) (Name, bool) {
 	id, err := strconv.ParseUint(path.Base(p), 10, 31)
-	return Name{path.Base(path.Dir(p)), int32(id)}, err == nil && strconv.FormatUint(id, 10) == path.Base(p)
+	return Name{Topic: path.Base(path.Dir(p)), QueueID: int32(id)}, err == nil && strconv.FormatUint(id, 10) == path.Base(p)
 }
 
 // File is one file of tiered storage.

@@ -64,9 +64,6 @@ func openQueue(d *Dir, n Name) (*Queue, error) {
 // Removals whose record is still in the commit log are for the caller to apply.
 func (q *Queue) Bounds() (first, end int64) { return min(max(q.first, q.floor.Load()), q.end), q.end }
 
-// Stored is like [Queue.Bounds], but includes removed messages.
-func (q *Queue) Stored() (first, end int64) { return q.first, q.end }
-
 // Files lists the files of records and then those of units, without empty ones.
 func (q *Queue) Files() []File { return slices.Concat(q.records, q.units) }
 

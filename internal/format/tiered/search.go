@@ -32,9 +32,6 @@ type indexSet struct {
 // KeyHash returns the hash under which an index lists a key.
 func KeyHash(topic, key string) int32 { return message.AbsHash(index.KeyHash(topic, key)) }
 
-// TopicIDs returns the numbers by which items name their topics. The caller must not change the map.
-func (d *Dir) TopicIDs() map[string]int32 { return d.topicIDs }
-
 // Indexes lists the uploaded and then the local indexes, with notices about missing ones.
 func (d *Dir) Indexes() ([]IndexFile, []Notice, error) {
 	set, err := d.indexes.get(d.loadIndexes)

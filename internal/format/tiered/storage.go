@@ -195,7 +195,7 @@ func (s *Storage) Ends() iter.Seq2[*consumequeue.Queue, int64] {
 	}
 }
 
-func nameOf(q *consumequeue.Queue) Name { return Name{q.Topic(), q.ID()} }
+func nameOf(q *consumequeue.Queue) Name { return Name{Topic: q.Topic(), QueueID: q.ID()} }
 
 // CheckInLog returns an error if a reader of the commit log would miss messages of a topic. from has the reader's queue offsets.
 func (s *Storage) CheckInLog(topic string, from map[int32]int64) error {

@@ -13,15 +13,6 @@ type mark struct{ offset, position int64 }
 
 const markEvery = 256 << 10 // bytes
 
-// Walk visits every record in the files, until visit returns false. Unlike [Queue.Scan] it includes expired records and those
-// that a killed upload left twice. It passes over damage and checks no CRC. The arguments are valid only during the call.
-func (q *Queue) Walk(visit func(f File, raw []byte, r *commitlog.Record) bool) error {
-	c := q.cursor()
-	defer c.release()
-	c.walk(mark{offset: q.first}, func(r *commitlog.Record, _ bool) bool { return visit(q.records[c.records.index], c.entry.Raw, r) })
-	return c.err
-}
-
 // walk visits the records from a mark on. A record is in order if the bytes skipped before it explain its queue offset.
 func (c *cursor) walk(m mark, visit func(r *commitlog.Record, inOrder bool) bool) {
 	defer func(ahead int64) { c.ahead = ahead }(c.ahead)

@@ -64,7 +64,7 @@ func (x *trial) askWhy() {
 		waits[kind] = map[string]bool{}
 	}
 	jobs := map[string]int{} // by label. After the loss of a done list, a timer repeats, and a message can have two jobs
-	check(pending.Walk(x.ctx, d, read.LogRange{}, report, func(r *read.LogRecord) error {
+	check(d.EachServed(x.ctx, d.Log(x.ctx, read.LogRange{}, report), func(r *read.LogRecord) error {
 		for _, group := range x.groupsToAsk(r) {
 			why := must(why.Run(x.ctx, d, why.Request{ID: r.ID(), Group: group, Now: x.Now}, report))
 			for _, step := range why.Steps {

@@ -52,26 +52,23 @@ type Queue struct {
 func (q *Queue) Open(report func(error)) error {
 	q.Close()
 	var logErr, tieredErr error
-	notice := func(file, text string, loss bool) {
-		if loss {
-			report(&mappedfile.CorruptError{File: file, Err: errors.New(text)})
-		}
-	}
+	var notices []compactlog.Notice
 	q.opened = true
 	if q.compaction != nil {
 		if q.log, logErr = q.compaction.Open(q.Name); logErr == nil {
-			for _, n := range q.log.Notices() {
-				notice(n.File, n.Text, n.Loss)
-			}
+			notices = q.log.Notices()
 		}
 	}
 	if q.tiered != nil {
-		if q.uploaded, tieredErr = q.tiered.Open(tiered.Name(q.Name)); tieredErr != nil {
+		if q.uploaded, tieredErr = q.tiered.Open(q.Name); tieredErr != nil {
 			q.uploaded = nil
 		} else {
-			for _, n := range q.uploaded.Notices() {
-				notice(n.File, n.Text, n.Loss)
-			}
+			notices = slices.Concat(notices, q.uploaded.Notices())
+		}
+	}
+	for _, n := range notices {
+		if n.Loss {
+			report(&mappedfile.CorruptError{File: n.File, Err: errors.New(n.Text)})
 		}
 	}
 	return errors.Join(logErr, tieredErr)

@@ -95,10 +95,10 @@ func (s *Set) findTiered(store mappedfile.FS, dir string, queue func(Name) *Queu
 		return err
 	}
 	for _, n := range s.tiered.Queues() {
-		queue(Name(n)).tiered = s.tiered
+		queue(n).tiered = s.tiered
 	}
 	for _, n := range s.tiered.Leftover() {
-		s.addLeftover(Name(n), s.tiered.Show(path.Join(s.tiered.Root(), n.String())), tiered.MetadataFile+" does not list the queue")
+		s.addLeftover(n, s.tiered.Show(path.Join(s.tiered.Root(), n.String())), tiered.MetadataFile+" does not list the queue")
 	}
 	return nil
 }

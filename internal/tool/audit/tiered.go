@@ -31,7 +31,7 @@ func Tiered(ctx context.Context, s Store, o tiered.Options, report func(finding.
 		}
 		res.Records += t.records
 		if t.span.First < t.span.End {
-			res.Spans[Name(n)] = t.span
+			res.Spans[n] = t.span
 		}
 	}
 	return res, errors.Join(failure, t.confirm(report, func() error { return t.checkIndexes(ctx) }))
@@ -107,7 +107,7 @@ func (t *tieredCheck) checkQueue(ctx context.Context, n tiered.Name) error {
 	if err != nil {
 		return err
 	}
-	files, ordinary := q.Files(), t.store.Queue(Name(n))
+	files, ordinary := q.Files(), t.store.Queue(n)
 	t.addNotices(q.Notices(), finding.BadTieredUnits)
 	t.checkListed(files)
 	if t.span.First, t.span.End = q.Bounds(); t.span.End > max(ordinary.End, t.span.First) {

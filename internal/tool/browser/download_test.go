@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
@@ -78,7 +79,7 @@ func (d failingDisk) Open(name string) (fs.File, error) {
 
 func TestADownloadThatCannotReadAFileFails(t *testing.T) {
 	whole := hourly(t, 10, 0, 1, 2)
-	segments, _, err := whole.Segments(ignore)
+	segments, _, err := whole.Segments(finding.Ignore)
 	require.NoError(t, err)
 	d, err := read.Open(failingDisk{whole.FS, segments[1].File})
 	require.NoError(t, err)

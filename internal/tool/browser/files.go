@@ -1,17 +1,20 @@
 package browser
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics/explain"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/page"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -65,7 +68,7 @@ func (s *Server) records(r *http.Request) (*View, error) {
 	removals := s.removals(r.Context())
 	batches := s.dir.BatchFinder()
 	defer batches.Close()
-	for rec, err := range s.dir.Log(r.Context(), read.LogRange{From: from}, ignore) {
+	for rec, err := range s.dir.Log(r.Context(), read.LogRange{From: from}, finding.Ignore) {
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +97,7 @@ func (s *Server) records(r *http.Request) (*View, error) {
 
 // removals returns what can be read of the catalog. The summary page reports the rest.
 func (s *Server) removals(ctx context.Context) *removal.Catalog {
-	c, _ := removal.ReadCatalog(ctx, s.dir, ignore)
+	c, _ := removal.ReadCatalog(ctx, s.dir, finding.Ignore)
 	return c
 }
 
@@ -122,11 +125,7 @@ func (s *Server) queues(*http.Request) (*View, error) {
 		list.Unread = err.Error()
 	}
 	for _, q := range all[:min(len(all), pageFiles)] {
-		row := queueRow{QueueFiles: q}
-		if len(q.Segments) > 0 {
-			row.First = q.Segments[0].Start / 20
-		}
-		list.Rows = append(list.Rows, row)
+		list.Rows = append(list.Rows, queueRow{q, storefs.StartOf(q.Segments) / consumequeue.UnitSize})
 	}
 	command := s.Command("queues").noting("It lists the units of each queue.")
 	return &View{Title: "Queues", template: "queues", content: list, commands: []Command{command}}, nil
@@ -231,25 +230,16 @@ func (v *hexView) lines(x *explain.Explanation, offset int64, b []byte, name, va
 	for at := 0; at < max(len(b), 1); at += 16 {
 		line := b[at:min(at+16, len(b))]
 		here := offset + int64(at)
-		text := strings.Map(func(r rune) rune {
-			if r < ' ' || r > '~' {
-				return '.'
+		text := bytes.Clone(line)
+		for i, c := range text {
+			if c < ' ' || c > '~' {
+				text[i] = '.'
 			}
-			return r
-		}, latin1(line))
-		row := hexRow{Offset: here, Hex: fmt.Sprintf("% x", line), Text: text, Here: here <= x.Offset && x.Offset < here+int64(len(line))}
+		}
+		row := hexRow{Offset: here, Hex: fmt.Sprintf("% x", line), Text: string(text), Here: here <= x.Offset && x.Offset < here+int64(len(line))}
 		if at == 0 {
 			row.Name, row.Value = names.EscapeControls(name), names.EscapeControls(value)
 		}
 		v.Rows = append(v.Rows, row)
 	}
-}
-
-// latin1 returns the bytes as characters, one for each byte.
-func latin1(b []byte) string {
-	r := make([]rune, len(b))
-	for i, c := range b {
-		r[i] = rune(c)
-	}
-	return string(r)
 }

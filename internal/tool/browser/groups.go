@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/page"
@@ -173,7 +174,7 @@ func (s *Server) findNext(l *lagRow) {
 	if err != nil || !ok || !u.Valid() || u.IsFiller() {
 		return
 	}
-	if rec, ok, err := s.dir.RecordAt(u.PhysicalOffset, ignore); err == nil && ok {
+	if rec, ok, err := s.dir.RecordAt(u.PhysicalOffset, finding.Ignore); err == nil && ok {
 		l.Next, l.Stored = page.Link("/record", "offset", u.PhysicalOffset), rec.StoreTimestamp
 	}
 }

@@ -86,7 +86,7 @@ func (s *Server) placeOf(m *read.LogRecord) Place {
 	var at Place
 	at.moveTo(m)
 	if m.InBatch {
-		if batch, ok, _ := s.dir.RecordAt(m.PhysicalOffset, ignore); ok {
+		if batch, ok, _ := s.dir.RecordAt(m.PhysicalOffset, finding.Ignore); ok {
 			at.Item = int(m.QueueOffset-batch.QueueOffset) + 1
 		}
 	}

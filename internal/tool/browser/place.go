@@ -89,8 +89,6 @@ func (p Place) link(path string) string {
 	return page.Link(path, "offset", p.PhysicalOffset, "item", p.Item)
 }
 
-func ignore(finding.Finding) {}
-
 // read returns a copy of the message.
 func (p Place) read(ctx context.Context, d *read.Dir) (*read.LogRecord, error) {
 	rec, err := p.readRecord(ctx, d)
@@ -109,11 +107,11 @@ func (p Place) readRecord(ctx context.Context, d *read.Dir) (*read.LogRecord, er
 	a := p.Archived
 	if p.inArchive() {
 		f := find.Filter{Topic: a.Topic, Queue: &a.QueueID, FromQueueOffset: a.QueueOffset, ToQueueOffset: a.QueueOffset + 1}
-		walk = find.WithArchived(ctx, d, func(func(read.LogRecord, error) bool) {}, find.ArchiveOptions{Filter: f}, ignore)
-	} else if rec, ok, err := d.RecordAt(p.PhysicalOffset, ignore); ok || err != nil {
+		walk = find.WithArchived(ctx, d, func(func(read.LogRecord, error) bool) {}, find.ArchiveOptions{Filter: f}, finding.Ignore)
+	} else if rec, ok, err := d.RecordAt(p.PhysicalOffset, finding.Ignore); ok || err != nil {
 		return &rec, err
 	} else { // only a walk yields a torn record
-		walk = d.Log(ctx, read.LogRange{From: p.PhysicalOffset, To: p.PhysicalOffset + 1}, ignore)
+		walk = d.Log(ctx, read.LogRange{From: p.PhysicalOffset, To: p.PhysicalOffset + 1}, finding.Ignore)
 	}
 	for rec, err := range walk {
 		rec.Record = rec.Clone()

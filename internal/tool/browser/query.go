@@ -54,7 +54,7 @@ func (q *Query) lookUp(ctx context.Context, d *read.Dir, spec selection.Spec) se
 		filters = filters[1:]
 	}
 	for _, f := range filters {
-		for r, err := range find.InLog(ctx, d, f, find.Options{IndexOnly: true}, ignore) {
+		for r, err := range find.InLog(ctx, d, f, find.Options{IndexOnly: true}, finding.Ignore) {
 			switch {
 			case err != nil:
 				return spec // the scan needs no index

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -127,8 +128,7 @@ func (p *recordPage) addFields(rec *read.LogRecord, zone *time.Location) {
 		p.add("File", rec.File+" ("+rec.Archive+")", "")
 	} else {
 		p.add("Message id", rec.ID(), "")
-		start, _ := mappedfile.ParseSegmentName(path.Base(rec.File))
-		p.add("File", rec.File, page.HexLink(rec.File, rec.PhysicalOffset-start))
+		p.add("File", rec.File, page.HexLink(read.PlaceOf(rec)))
 		p.add("Physical offset", rec.PhysicalOffset, "")
 	}
 	p.add("Bytes", rec.Size, "")
@@ -222,7 +222,7 @@ func (s *Server) writeWay(ctx context.Context, out *Stream, rec *read.LogRecord)
 		q = why.Request{Topic: string(rec.Topic), QueueID: rec.QueueID, QueueOffset: rec.QueueOffset, MaxScan: wayScan}
 	}
 	// Damage elsewhere is not about this message. The steps name the damage that is.
-	reason, whyErr := why.Run(ctx, s.dir, q, ignore)
+	reason, whyErr := why.Run(ctx, s.dir, q, finding.Ignore)
 	if whyErr == nil {
 		out.Write("why", reason)
 		out.flush()
@@ -232,7 +232,7 @@ func (s *Server) writeWay(ctx context.Context, out *Stream, rec *read.LogRecord)
 		return cmp.Or(ctx.Err(), whyErr)
 	}
 	o := why.TraceOptions{MaxScan: wayScan}
-	events, err := why.Trace(ctx, s.dir, id, o, ignore)
+	events, err := why.Trace(ctx, s.dir, id, o, finding.Ignore)
 	if err == nil {
 		out.Write("trace", events)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 )
@@ -98,7 +99,7 @@ func (s *run[T]) firstTime(ctx context.Context, in read.LogRange) int64 {
 	if ctx.Err() != nil {
 		return 0
 	}
-	for r, err := range s.dir.Log(ctx, in, ignore) {
+	for r, err := range s.dir.Log(ctx, in, finding.Ignore) {
 		if err == nil && r.Damaged == "" {
 			return r.StoreTimestamp
 		}

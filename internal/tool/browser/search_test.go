@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -30,7 +31,7 @@ func open(t testing.TB, dir string) *read.Dir {
 func collect(into *[]Place) Sink[Place] {
 	return Sink[Place]{
 		Row: func(at Place, _ *read.LogRecord) Place { return at }, Emit: func(at Place) { *into = append(*into, at) },
-		Progress: func(Progress) {}, Report: ignore,
+		Progress: func(Progress) {}, Report: finding.Ignore,
 	}
 }
 
@@ -54,7 +55,7 @@ func TestPagesHoldEachMessageOnceInBothOrders(t *testing.T) {
 		golden.Unpack(t, golden.Compacted), golden.Unpack(t, golden.Tiered),
 	} {
 		d, messages := open(t, dir), 0
-		for r, err := range find.WithArchived(t.Context(), d, d.Log(t.Context(), read.LogRange{}, ignore), find.ArchiveOptions{}, ignore) {
+		for r, err := range find.WithArchived(t.Context(), d, d.Log(t.Context(), read.LogRange{}, finding.Ignore), find.ArchiveOptions{}, finding.Ignore) {
 			require.NoError(t, err)
 			messages += len(find.Messages(d, &find.Filter{}, &r))
 		}
@@ -81,7 +82,7 @@ func textQuery(t testing.TB, d *read.Dir, text string, whole bool) Query {
 
 func TestKeysAndIDsAreFoundWithAndWithoutTheIndex(t *testing.T) {
 	d := open(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
-	r, _, err := d.RecordAt(0, ignore)
+	r, _, err := d.RecordAt(0, finding.Ignore)
 	require.NoError(t, err)
 	for _, text := range []string{"key0", r.ID(), string(message.Lookup(r.Properties, message.PropertyUniqueKey))} {
 		for _, whole := range []bool{false, true} {

@@ -3,6 +3,7 @@ package compare
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -73,25 +74,15 @@ func (s *side) walk(ctx context.Context) iter.Seq2[entry, error] {
 		if s.surveyed { // a clone keeps the counts of --where from growing
 			filter, limits, report = s.chosen.Clone().Bounded(), read.LogRange{To: max(s.end, 1)}, finding.Ignore
 		}
-		batches := s.Dir.BatchFinder()
-		defer batches.Close()
-		var r read.LogRecord // declared here, so that it is allocated once
-		var err error
-		for r, err = range find.WithArchived(ctx, s.Dir, s.Dir.Log(ctx, limits, report), find.ArchiveOptions{ByTime: true}, report) {
-			var batch read.Batch
-			if err == nil {
-				batch, err = batches.Of(&r)
+		records := find.WithArchived(ctx, s.Dir, s.Dir.Log(ctx, limits, report), find.ArchiveOptions{ByTime: true}, report)
+		err := s.Dir.EachServed(ctx, records, func(r *read.LogRecord) error { // the next opening cuts an unfinished batch
+			if !s.yieldMessages(ctx, &filter, r, yield) {
+				return finding.ErrStop
 			}
-			if err != nil {
-				yield(entry{}, err)
-				return
-			}
-			if batch.State == read.BatchUnfinished { // it ends the log, and the next opening cuts it
-				return
-			}
-			if r.Damaged == "" && !s.yieldMessages(ctx, &filter, &r, yield) {
-				return
-			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, finding.ErrStop) {
+			yield(entry{}, err)
 		}
 	}
 }

@@ -4,23 +4,19 @@ import (
 	"cmp"
 	"context"
 	"iter"
-	"os"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 )
 
 // compareCatalogs lists the values and removals that have another effect in the result.
 func (c *conversion) compareCatalogs(ctx context.Context) error {
-	source, err := removal.ReadCatalog(ctx, c.source, ignore)
+	source, err := removal.ReadCatalog(ctx, c.source, finding.Ignore)
 	if err != nil || source.Last.Next == 0 {
 		return err
 	}
-	dir, err := read.Open(os.DirFS(c.dir))
-	if err != nil {
-		return err
-	}
-	result, err := removal.ReadCatalog(ctx, dir, ignore)
+	result, err := removal.ReadCatalog(ctx, c.result, finding.Ignore)
 	if err != nil {
 		return err
 	}
@@ -34,9 +30,9 @@ func (c *conversion) compareCatalogs(ctx context.Context) error {
 	if !c.report.Moved {
 		return nil
 	}
-	next, stop := iter.Pull2(dir.Log(ctx, read.LogRange{}, ignore))
+	next, stop := iter.Pull2(c.result.Log(ctx, read.LogRange{}, finding.Ignore))
 	defer stop()
-	for old, err := range c.source.Log(ctx, read.LogRange{}, ignore) {
+	for old, err := range c.source.Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err == nil && !c.keeps(&old) {
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"os"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
@@ -20,7 +19,7 @@ import (
 func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Table) {
 	var firsts []read.QueueUnit
 	missing := make(map[names.Queue]int)
-	for u, err := range c.source.Queues(ctx, read.QueueFilter{}, ignore) {
+	for u, err := range c.source.Queues(ctx, read.QueueFilter{}, finding.Ignore) {
 		if err != nil {
 			continue // surveyQueues has reported the error
 		}
@@ -35,7 +34,7 @@ func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Tab
 				continue
 			}
 		}
-		if r, ok, _ := c.source.RecordAt(u.PhysicalOffset, ignore); ok && r.Damaged == "" && derive.IsClaim(c.deriver, &r.Record, u.Topic, u.QueueID) {
+		if r, ok, _ := c.source.RecordAt(u.PhysicalOffset, finding.Ignore); ok && r.Damaged == "" && derive.IsClaim(c.deriver, &r.Record, u.Topic, u.QueueID) {
 			continue // the claim was false, and the message is in its own queue
 		}
 		id := names.Queue{Topic: u.Topic, ID: u.QueueID}
@@ -52,14 +51,10 @@ func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Tab
 
 // compare reads the result back, compares its records with the source, and checks the other files against its log.
 func (c *conversion) compare(ctx context.Context) error {
-	result, err := read.Open(os.DirFS(c.dir))
-	if err != nil {
+	if err := c.compareLogs(ctx); err != nil {
 		return err
 	}
-	if err := c.compareLogs(ctx, result); err != nil {
-		return err
-	}
-	for f, err := range check.Run(ctx, result, check.Options{}) {
+	for f, err := range check.Run(ctx, c.result, check.Options{}) {
 		if err != nil {
 			return err
 		}
@@ -73,12 +68,12 @@ func (c *conversion) compare(ctx context.Context) error {
 
 var errDiffers = errors.New("the result differs from the source; if a broker is writing to the source, stop it")
 
-func (c *conversion) compareLogs(ctx context.Context, result *read.Dir) error {
-	next, stop := iter.Pull2(result.Log(ctx, read.LogRange{}, ignore))
+func (c *conversion) compareLogs(ctx context.Context) error {
+	next, stop := iter.Pull2(c.result.Log(ctx, read.LogRange{}, finding.Ignore))
 	defer stop()
 	var wantBytes, gotBytes []byte
 	var compared int64
-	for want, err := range c.source.Log(ctx, read.LogRange{}, ignore) {
+	for want, err := range c.source.Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err != nil {
 			return err
 		}

@@ -68,19 +68,8 @@ func Store(ctx context.Context, source *read.Dir, dir string, o *Options) (*Repo
 	return c.run(ctx, dir, c.write, c.prove)
 }
 
-type step func(context.Context) error
-
-func runSteps(ctx context.Context, steps ...step) error {
-	for _, s := range steps {
-		if err := s(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // run plans the conversion, runs the steps on a partial directory, and publishes that as dir.
-func (c *conversion) run(ctx context.Context, dir string, steps ...step) (*Report, error) {
+func (c *conversion) run(ctx context.Context, dir string, steps ...func(context.Context) error) (*Report, error) {
 	dir = newdir.Resolve(dir)
 	if _, err := os.Lstat(dir); err == nil {
 		return nil, fmt.Errorf("%s: %w: a conversion creates a new directory", dir, fs.ErrExist)
@@ -104,7 +93,7 @@ func (c *conversion) run(ctx context.Context, dir string, steps ...step) (*Repor
 	}
 	err = newdir.In(c.dir, func(target mappedfile.FS) error {
 		c.target = target
-		return runSteps(ctx, steps...)
+		return finding.RunSteps(ctx, steps...)
 	})
 	if err == nil {
 		err = newdir.Publish(c.dir, dir)
@@ -121,7 +110,7 @@ const (
 	fileMode = 0o600
 )
 
-// conversion is one run of Store.
+// conversion is one run of Store. Its first pass over the source reports the findings, and the later ones ignore them.
 type conversion struct {
 	source  *read.Dir
 	opts    Options
@@ -141,6 +130,7 @@ type conversion struct {
 
 	dir         string
 	target      mappedfile.FS
+	result      *read.Dir        // target, once it is written
 	tieredRoot  string           // in the result, or ""
 	deleted     derive.Deletions // by the physical offsets of the result
 	movedHalves map[int64]int64  // queue offsets of the originals, by those of their copies; see addTransactions
@@ -150,12 +140,15 @@ type conversion struct {
 }
 
 func (c *conversion) write(ctx context.Context) error {
-	return runSteps(ctx, c.readJobs, c.writeMessages, c.writeSettings, c.writeAccess, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers)
+	return finding.RunSteps(ctx, c.readJobs, c.writeMessages, c.writeSettings, c.writeAccess, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers)
 }
 
 // prove reads the result back, and lists how it differs from the source.
-func (c *conversion) prove(ctx context.Context) error {
-	return runSteps(ctx, c.reportUnread, c.compare, c.compareCatalogs, c.comparePending)
+func (c *conversion) prove(ctx context.Context) (err error) {
+	if c.result, err = read.Open(os.DirFS(c.dir)); err != nil {
+		return err
+	}
+	return finding.RunSteps(ctx, c.reportUnread, c.compare, c.compareCatalogs, c.comparePending)
 }
 
 func (c *conversion) targetIs5() bool { return c.report.Dialect == "5.3" }
@@ -176,6 +169,3 @@ func (c *conversion) lostf(format string, args ...any) {
 func (c *conversion) notef(format string, args ...any) {
 	c.report.Notes = append(c.report.Notes, fmt.Sprintf(format, args...))
 }
-
-// ignore is for the second and later passes over the source. The first pass reports the findings.
-func ignore(finding.Finding) {}

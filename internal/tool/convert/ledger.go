@@ -56,8 +56,7 @@ func (l ledger) without(other ledger) (all []difference) {
 		}
 	}
 	slices.SortFunc(all, func(a, b difference) int {
-		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.kind, b.kind),
-			cmp.Compare(a.queue.Topic, b.queue.Topic), cmp.Compare(a.queue.ID, b.queue.ID))
+		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.kind, b.kind), a.queue.Compare(b.queue))
 	})
 	return all
 }

@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 
@@ -9,7 +10,7 @@ import (
 )
 
 // moveOffsets gives the consumer offsets to the file that a broker with enableLmq reads, if the source had such a broker.
-func (c *conversion) moveOffsets() error {
+func (c *conversion) moveOffsets(context.Context) error {
 	offsets := config.ConsumerOffsets{Line: c.rules.Name, Prefer: config.LMQOffsetsFile}
 	if c.source.OffsetsFile() != config.LMQOffsetsFile || !c.load(&offsets) {
 		return nil

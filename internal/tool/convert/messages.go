@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
@@ -83,7 +84,7 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 	var lastTime int64
 	var foreign halves.Foreign
 	place := func(p derive.Placement) error { return c.appendUnit(queues, p, &record) }
-	for r, err := range c.source.Log(ctx, read.LogRange{}, ignore) {
+	for r, err := range c.source.Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err != nil {
 			return err
 		}

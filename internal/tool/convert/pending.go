@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -73,14 +72,11 @@ func (c *conversion) pendingInSource(ctx context.Context) (*side, error) {
 }
 
 func (c *conversion) pendingInResult(ctx context.Context) (_ *side, err error) {
-	s := &side{before: math.MaxInt64, ends: map[names.Queue]int64{}}
-	if s.dir, err = read.Open(os.DirFS(c.dir)); err != nil {
-		return nil, err
-	}
+	s := &side{dir: c.result, before: math.MaxInt64, ends: map[names.Queue]int64{}}
 	if s.jobs, err = timers.Jobs(ctx, s.dir, pops.InQueues); err != nil {
 		return nil, err
 	}
-	for u, err := range s.dir.Queues(ctx, read.QueueFilter{}, ignore) {
+	for u, err := range s.dir.Queues(ctx, read.QueueFilter{}, finding.Ignore) {
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +88,7 @@ func (c *conversion) pendingInResult(ctx context.Context) (_ *side, err error) {
 }
 
 func (c *conversion) readPending(ctx context.Context, s *side) error {
-	s.pending, s.tables = ledger{}, pending.LoadTables(s.dir, ignore) // addWaiting reports unreadable tables
+	s.pending, s.tables = ledger{}, pending.LoadTables(s.dir, finding.Ignore) // addWaiting reports unreadable tables
 	if err := s.dir.ApplyBatchOffsets(ctx, &s.tables.Offsets); err != nil {
 		return err
 	}

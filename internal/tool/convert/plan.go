@@ -61,7 +61,7 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 	if c.layout, err = c.source.Layout(); err != nil {
 		return err
 	}
-	segments, _, err := c.source.Segments(ignore)
+	segments, _, err := c.source.Segments(finding.Ignore)
 	if err != nil {
 		return err
 	}

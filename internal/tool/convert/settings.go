@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
@@ -36,16 +37,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.adaptTopics(); err != nil {
-		return err
-	}
-	if err := c.addDeliveries(ctx); err != nil {
-		return err
-	}
-	if err := c.adaptOffsets(ctx); err != nil {
-		return err
-	}
-	if err := c.moveOffsets(); err != nil {
+	if err := finding.RunSteps(ctx, c.adaptTopics, c.addDeliveries, c.adaptOffsets, c.moveOffsets); err != nil {
 		return err
 	}
 	c.load(&config.SubscriptionGroups{})
@@ -104,12 +96,7 @@ func (c *conversion) load(t config.Table) bool {
 
 // reportMember lists a setting that only 5.x knows, if a file has values under the given path.
 func (c *conversion) reportMember(file, prefix, what string) {
-	f, err := c.source.FS.Open(file)
-	if err != nil {
-		return // copySetting has reported the error
-	}
-	defer func() { _ = f.Close() }() // only read
-	b, _ := safefile.ReadAll(file, f, 0, layout.Limit(file))
+	b, _ := safefile.Read(c.source.Mapped(), file, layout.Limit(file)) // copySetting has reported the error
 	values, _ := config.Values(file, b)
 	for name := range values {
 		if strings.HasPrefix(name, prefix) {
@@ -119,7 +106,7 @@ func (c *conversion) reportMember(file, prefix, what string) {
 }
 
 // adaptTopics rewrites topics of 5.x in the form of 4.9, if the result is for 4.9.
-func (c *conversion) adaptTopics() error {
+func (c *conversion) adaptTopics(context.Context) error {
 	var topics config.Topics
 	if !c.load(&topics) || c.targetIs5() || c.deriver.Dialect.Name == c.rules.Name || topics.Table.Len() == 0 {
 		return nil

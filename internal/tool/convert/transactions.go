@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -14,7 +15,7 @@ import (
 func (c *conversion) addTransactions(foreign *halves.Foreign, add func(*message.Message) error) error {
 	c.movedHalves = map[int64]int64{}
 	for _, h := range foreign.Unended() {
-		r, ok, err := c.source.RecordAt(h.PhysicalOffset, ignore)
+		r, ok, err := c.source.RecordAt(h.PhysicalOffset, finding.Ignore)
 		if !ok {
 			return cmp.Or(err, fmt.Errorf("the half message at %d is gone; stop the broker, and convert again", h.PhysicalOffset))
 		}

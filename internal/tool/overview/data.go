@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
-	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 )
 
 // Limits of what a page shows.
@@ -90,19 +89,11 @@ func Collect(ctx context.Context, d *read.Dir, name string) (*Data, error) {
 	if err != nil {
 		data.addError(err)
 	}
-	if figures == nil {
-		figures = &stat.Result{}
-	}
-	data.Stat = figures
+	data.Stat = cmp.Or(figures, &stat.Result{})
 	data.collectSegments(ctx, d)
 	data.collectTransactions(ctx, d)
 	data.collectUnfinished(ctx, d, time.Now())
 	return data, ctx.Err()
-}
-
-// verdict returns the result of the check in words.
-func (data *Data) verdict() *verdict.Verdict {
-	return verdict.Of(&data.Check, data.todo, len(data.Errors) > 0, data.store)
 }
 
 func (data *Data) addError(err error) {
@@ -113,7 +104,7 @@ func (data *Data) addError(err error) {
 
 // collectSegments records when each file was filled, and by which topics.
 func (data *Data) collectSegments(ctx context.Context, d *read.Dir) {
-	segs, _, err := d.Segments(func(finding.Finding) {})
+	segs, _, err := d.Segments(finding.Ignore)
 	if err != nil {
 		data.addError(err)
 	}
@@ -121,7 +112,7 @@ func (data *Data) collectSegments(ctx context.Context, d *read.Dir) {
 		data.Segments = append(data.Segments, Segment{Segment: s, byTopic: make(map[string]int64)})
 	}
 	i := 0
-	for r, err := range d.Log(ctx, read.LogRange{}, func(finding.Finding) {}) {
+	for r, err := range d.Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err != nil {
 			data.addError(err)
 			continue

@@ -58,7 +58,7 @@ type share struct {
 
 func newSummary(data *Data, live bool) *summary {
 	s := &summary{Data: data, Live: live, Topics: shares(data.Stat.Topics), Hours: shares(data.Stat.Hours), Lags: data.Stat.Lags}
-	s.Verdict = data.verdict()
+	s.Verdict = verdict.Of(&data.Check, data.todo, len(data.Errors) > 0, data.store)
 	s.Behind = slices.DeleteFunc(browser.Groups(data.Stat), func(g *browser.Group) bool { return g.Lag == 0 })
 	s.Unfinished = data.unfinished
 	s.Lags = s.Lags[:min(len(s.Lags), maxRows)]

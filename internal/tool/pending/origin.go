@@ -8,19 +8,15 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/state/consumption"
+	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Tables holds the settings that tell whose a retry topic is.
-type Tables struct {
-	Offsets config.ConsumerOffsets
-	Topics  config.Topics
-	Groups  config.SubscriptionGroups
-}
+// Tables holds the settings that tell whose a retry topic is. It leaves Delays empty.
+type Tables struct{ storefs.Settings }
 
 // LoadTables reads the tables of a store. It reports one that cannot be read, and leaves it empty.
 func LoadTables(d *read.Dir, report func(finding.Finding)) *Tables {
@@ -53,7 +49,7 @@ func (t *Tables) Origin(r *read.LogRecord) Item {
 	if group, ok := strings.CutPrefix(it.Topic, names.DeadLetterPrefix); ok {
 		it.Kind, it.Group = Dead, group
 	} else if name, ok := strings.CutPrefix(it.Topic, names.RetryPrefix); ok {
-		it.Kind, it.Group = Retry, t.owners().Owner(it.Topic, &r.Record)
+		it.Kind, it.Group = Retry, t.Owners().Owner(it.Topic, &r.Record)
 		if it.Group != name {
 			first = it.Topic
 		}
@@ -84,10 +80,6 @@ func poppedTopic(retryTopic, group string) string {
 	return ""
 }
 
-func (t *Tables) owners() consumption.Tables {
-	return consumption.Tables{Offsets: &t.Offsets, Topics: &t.Topics, Groups: &t.Groups}
-}
-
 // Lacks reports whether a broker has written the table of topics, and a topic is not in it.
 func (t *Tables) Lacks(topic string) bool {
 	_, complete := t.Topics.Table.Get(names.SelfTestTopic)
@@ -96,4 +88,4 @@ func (t *Tables) Lacks(topic string) bool {
 }
 
 // Reads reports whether a group has an offset in a topic.
-func (t *Tables) Reads(group, topic string) bool { return t.owners().Reads(group, topic) }
+func (t *Tables) Reads(group, topic string) bool { return t.Owners().Reads(group, topic) }

@@ -87,15 +87,12 @@ func (q *Query) wantsGroup(group string) bool {
 	return len(q.Groups) == 0 || slices.Contains(q.Groups, group)
 }
 
-// errStopped ends a walk whose caller wants no more items.
-var errStopped = errors.New("stopped")
-
 // List yields the unfinished messages in log order, archived ones first and those of light queues last. A message appears once for each group that
 // has it open. List reports damage and state that it cannot read, and continues. An error ends the list.
 func List(ctx context.Context, d *read.Dir, q Query, report func(finding.Finding)) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		l := &lister{dir: d, query: q, report: report, yield: yield}
-		if err := l.run(ctx); err != nil && !errors.Is(err, errStopped) {
+		if err := l.run(ctx); err != nil && !errors.Is(err, finding.ErrStop) {
 			yield(Item{}, cmp.Or(ctx.Err(), err))
 		}
 	}
@@ -131,7 +128,7 @@ func (l *lister) run(ctx context.Context) error {
 		defer release()
 		l.deriver = deriver
 	}
-	if err := WalkOver(ctx, l.dir, l.records(ctx), l.visit); err != nil {
+	if err := l.dir.EachServed(ctx, l.records(ctx), l.visit); err != nil {
 		return err
 	}
 	return l.visitUnseenPops(ctx)
@@ -154,35 +151,6 @@ func (l *lister) records(ctx context.Context) iter.Seq2[read.LogRecord, error] {
 	}
 	o := find.ArchiveOptions{Filter: find.Filter{OneOf: [][]find.Filter{ofGroups}}, Range: l.query.Range, Progress: l.query.Archived}
 	return find.WithArchived(ctx, l.dir, log, o, l.report)
-}
-
-// Walk visits the intact records of a range until visit fails. It stops before an unfinished atomic batch.
-func Walk(ctx context.Context, d *read.Dir, span read.LogRange, report func(finding.Finding), visit func(*read.LogRecord) error) error {
-	return WalkOver(ctx, d, d.Log(ctx, span, report), visit)
-}
-
-// WalkOver is [Walk] for the given records of d.
-func WalkOver(ctx context.Context, d *read.Dir, records iter.Seq2[read.LogRecord, error], visit func(*read.LogRecord) error) error {
-	batches := d.BatchFinder()
-	defer batches.Close()
-	var r read.LogRecord // declared here, so that it is allocated once
-	var err error
-	for r, err = range records {
-		if err != nil {
-			return err
-		}
-		batch, err := batches.Of(&r)
-		if err != nil || batch.State == read.BatchUnfinished {
-			return err
-		}
-		if r.Damaged != "" {
-			continue
-		}
-		if err := visit(&r); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
 }
 
 // emit completes an item and yields it, if the query selects it.
@@ -214,7 +182,7 @@ func (l *lister) emit(it Item, r *read.LogRecord) error {
 		it.LastError = cmp.Or(it.LastError, pops.LastErrorOf(&r.Record))
 	}
 	if !l.yield(it, nil) {
-		return errStopped
+		return finding.ErrStop
 	}
 	return nil
 }

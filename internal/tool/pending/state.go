@@ -3,11 +3,10 @@ package pending
 import (
 	"bytes"
 	"context"
-	"errors"
-	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
@@ -15,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // state is what the first pass learns.
@@ -55,7 +53,7 @@ func (l *lister) readState(ctx context.Context) (err error) {
 	if l.removals, err = removal.ReadCatalog(ctx, l.dir, l.report); err != nil {
 		return err
 	}
-	if err := Walk(ctx, l.dir, read.LogRange{}, l.report, func(r *read.LogRecord) error { l.survey(ctx, r); return nil }); err != nil {
+	if err := l.dir.EachServed(ctx, l.dir.Log(ctx, read.LogRange{}, l.report), func(r *read.LogRecord) error { l.survey(ctx, r); return nil }); err != nil {
 		return err
 	}
 	needsRedrives := l.query.wants(Dead) && l.hasJobRecords
@@ -135,19 +133,8 @@ func (l *lister) surveyTimer(ctx context.Context, r *read.LogRecord) {
 	switch {
 	case l.timerFinished(&r.Record):
 	case !valid:
-		l.check(r, errors.New("it has no valid delivery time"))
+		l.report(r.Finding(finding.Unreadable, finding.Error, "a record of %s is ignored, so the list may be wrong: it has no valid delivery time", r.Topic))
 	default:
 		l.include(r.PhysicalOffset)
 	}
-}
-
-// check reports a record that could not be decoded. It returns true if there is no error.
-func (l *lister) check(r *read.LogRecord, err error) bool {
-	if err != nil {
-		f := unreadable(r.File, "a record of "+string(r.Topic)+" is ignored, so the list may be wrong", err)
-		start, _ := mappedfile.ParseSegmentName(path.Base(r.File))
-		f.Offset = r.PhysicalOffset - start
-		l.report(f)
-	}
-	return err == nil
 }

@@ -31,7 +31,7 @@ func (j *Journal) begin(ctx context.Context, fsys mappedfile.FS) error {
 	if err == nil {
 		return nil
 	}
-	saved, unknown := safefile.Exists(fsys, path.Join(j.Dir(), journalFile))
+	saved, unknown := safefile.Exists(fsys, path.Join(j.Dir(), derive.JournalFile))
 	if saved || unknown != nil { // only the sync may have failed, and the journal needs its data
 		return err
 	}

@@ -102,15 +102,12 @@ type Journal struct {
 
 // Dir returns the journal's folder in the store.
 func (j *Journal) Dir() string {
-	return path.Join(cmp.Or(j.keepDir, layout.LostAndFound), journalPrefix+strconv.Itoa(j.Number))
+	return path.Join(cmp.Or(j.keepDir, layout.LostAndFound), derive.JournalPrefix+strconv.Itoa(j.Number))
 }
 
 const (
-	journalPrefix = derive.JournalPrefix
-	journalFile   = derive.JournalFile
-	filePerm      = 0o640
-	dirPerm       = 0o750
-	maxJournal    = derive.MaxJournal
+	filePerm = 0o640
+	dirPerm  = 0o750
 )
 
 // readJournals returns the journals of a store, oldest first, and the next free number. A folder without a journal
@@ -122,13 +119,13 @@ func readJournals(fsys mappedfile.FS) (all []*Journal, next int, err error) {
 	}
 	next = 1
 	for _, dir := range dirs {
-		digits := strings.TrimPrefix(path.Base(dir), journalPrefix)
+		digits := strings.TrimPrefix(path.Base(dir), derive.JournalPrefix)
 		n, err := strconv.ParseInt(digits, 10, 32)
 		if err != nil || n < 1 {
 			continue
 		}
 		next = max(next, int(n)+1)
-		j, err := readJournal(fsys, path.Join(dir, journalFile))
+		j, err := readJournal(fsys, path.Join(dir, derive.JournalFile))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -143,9 +140,9 @@ func readJournals(fsys mappedfile.FS) (all []*Journal, next int, err error) {
 }
 
 func readJournal(fsys mappedfile.FS, name string) (j *Journal, err error) {
-	b, err := safefile.Read(fsys, name, maxJournal)
+	b, err := safefile.Read(fsys, name, derive.MaxJournal)
 	if errors.Is(err, safefile.ErrTooLarge) {
-		return nil, &mappedfile.CorruptError{File: name, Offset: maxJournal, Err: errors.Unwrap(err)}
+		return nil, &mappedfile.CorruptError{File: name, Offset: derive.MaxJournal, Err: errors.Unwrap(err)}
 	}
 	if err != nil {
 		return nil, err
@@ -206,9 +203,9 @@ func (j *Journal) save(fsys mappedfile.FS, state State) error {
 	if err != nil {
 		return err
 	}
-	name := path.Join(j.Dir(), journalFile)
-	if len(b) >= maxJournal {
-		return fmt.Errorf("%s: a journal of %d steps has %d bytes, at most %d can be read again: repair less at once", name, len(j.Steps), len(b), maxJournal)
+	name := path.Join(j.Dir(), derive.JournalFile)
+	if len(b) >= derive.MaxJournal {
+		return fmt.Errorf("%s: a journal of %d steps has %d bytes, at most %d can be read again: repair less at once", name, len(j.Steps), len(b), derive.MaxJournal)
 	}
 	return safefile.Replace(fsys, name, append(b, '\n'), filePerm)
 }

@@ -26,7 +26,7 @@ func (r *Repair) RestoreConfig(ctx context.Context) (*Journal, error) {
 		if err != nil {
 			return nil, err
 		}
-		damaged := f.Kind == finding.BadFile && path.Dir(f.File) == configDir
+		damaged := f.Kind == finding.BadFile && path.Dir(f.File) == layout.Config
 		if damaged && !config.BackupReadable(r.fsys, f.File, ownfile.Tables()...) {
 			lost = append(lost, r.noBackup(f))
 			continue
@@ -44,8 +44,6 @@ func (r *Repair) RestoreConfig(ctx context.Context) (*Journal, error) {
 	}
 	return j, err
 }
-
-const configDir = layout.Config
 
 // noBackup returns the error, with advice, for a damaged file without a good .bak.
 func (r *Repair) noBackup(f finding.Finding) error {

@@ -50,7 +50,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		switch {
 		case i < 0 || f.To <= f.From || f.To >= p.segs[len(p.segs)-1].End(): // the end of the log
 			continue
-		case inDamage(damaged, f.From): // the lost end of a short segment
+		case finding.InRanges(damaged, f.From): // the lost end of a short segment
 			continue
 		case f.To >= p.segs[i].End():
 			p.blank(p.segs[i], f)
@@ -103,12 +103,12 @@ func (p *plan) skipUnits(ctx context.Context, damaged []finding.Finding) error {
 	if len(damaged) == 0 {
 		return nil
 	}
-	if err := p.dropTimerUnits(ctx, func(_ string, _, physical int64) bool { return inDamage(damaged, physical) }); err != nil {
+	if err := p.dropTimerUnits(ctx, func(_ string, _, physical int64) bool { return finding.InRanges(damaged, physical) }); err != nil {
 		return err
 	}
 	return p.removeUnits(ctx, loss{
 		logEnd: damaged[0].To, keepsOffsets: true, why: "the records are skipped",
-		covers: func(physical int64) bool { return inDamage(damaged, physical) },
+		covers: func(physical int64) bool { return finding.InRanges(damaged, physical) },
 	})
 }
 
@@ -124,11 +124,6 @@ func (p *plan) addUnitless(loss check.Loss) {
 	slices.SortStableFunc(p.lost, func(a, b Lost) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.From, b.From))
 	})
-}
-
-// inDamage reports whether a physical offset lies in one of the damaged ranges.
-func inDamage(damaged []finding.Finding, offset int64) bool {
-	return slices.ContainsFunc(damaged, func(f finding.Finding) bool { return f.From <= offset && offset < f.To })
 }
 
 // padSegments pads the short segments before the last one and ends each with a blank. It returns the lost ranges.

@@ -128,7 +128,7 @@ func (e *queueEditor) add(u read.QueueUnit) {
 			filler, _ := ends.FillerRun{Topic: u.Topic, Before: e.before, After: u.Unit}.Filler(e.log)
 			e.fill(u.Index, filler)
 		}
-		from, _ := offsetsOf(u)
+		from, _ := u.Offsets()
 		e.endGap(from)
 		e.before = u.Unit
 		return
@@ -146,17 +146,9 @@ func (e *queueEditor) add(u read.QueueUnit) {
 
 func queueOf(u read.QueueUnit) names.Queue { return names.Queue{Topic: u.Topic, ID: u.QueueID} }
 
-// offsetsOf returns the queue offsets of a unit's first message and after its last.
-func offsetsOf(u read.QueueUnit) (from, end int64) {
-	if u.Batch != nil {
-		return u.Batch.BaseOffset, u.Batch.BaseOffset + int64(u.Batch.BatchSize)
-	}
-	return u.Index, u.Index + 1
-}
-
 // trackLost adds the messages of a unit to the list of lost ones.
 func (p *plan) trackLost(u read.QueueUnit) {
-	from, end := offsetsOf(u)
+	from, end := u.Offsets()
 	if n := len(p.lost); n > 0 {
 		if l := &p.lost[n-1]; l.Topic == u.Topic && l.QueueID == u.QueueID && l.To == from-1 {
 			l.To = end - 1
@@ -193,7 +185,7 @@ func (e *queueEditor) fill(end int64, filler consumequeue.Unit) {
 // endQueue handles the gap at the end of the current queue.
 func (e *queueEditor) endQueue() {
 	u := &e.last
-	_, end := offsetsOf(*u)
+	_, end := u.Offsets()
 	if e.stale && u.Batch == nil {
 		e.keepTail(end)
 	}

@@ -77,7 +77,7 @@ func (r *run) findPopping(ctx context.Context) (map[pops.Key]bool, error) {
 	for _, gq := range jobs.Queues {
 		found[gq.Key] = found[gq.Key] || len(gq.Jobs) > 0 || gq.Popped > 0
 	}
-	err = pending.Walk(ctx, r.dir, read.LogRange{}, ignore, func(stored *read.LogRecord) error {
+	err = r.dir.EachServed(ctx, r.dir.Log(ctx, read.LogRange{}, ignore), func(stored *read.LogRecord) error {
 		if k, ok := consumption.ShowsPop(&stored.Record); ok {
 			found[k] = true
 		}

@@ -161,7 +161,7 @@ func (r *run) begin(ctx context.Context) error {
 	}
 	*c = Cursor{Last: -1, At: segments[0].Start, Since: r.Filter.Since, Until: r.Filter.Until}
 	for _, s := range slices.Backward(segments) {
-		err := pending.Walk(ctx, r.dir, read.LogRange{From: s.Start, To: s.End()}, ignore, func(last *read.LogRecord) error {
+		err := r.dir.EachServed(ctx, r.dir.Log(ctx, read.LogRange{From: s.Start, To: s.End()}, ignore), func(last *read.LogRecord) error {
 			c.Last, c.LastStored = last.PhysicalOffset, last.StoreTimestamp
 			return nil
 		})
@@ -215,7 +215,7 @@ func (r *run) sendSelection(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return pending.WalkOver(ctx, r.dir, r.records(ctx), func(stored *read.LogRecord) error {
+	return r.dir.EachServed(ctx, r.records(ctx), func(stored *read.LogRecord) error {
 		if _, removed := removals.RemovalOf(&stored.Record); removed || names.Added(string(stored.Topic)) {
 			return nil
 		}
