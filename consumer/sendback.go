@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/network"
 )
@@ -140,18 +141,18 @@ func (c *Consumer) callWithTimeout(ctx context.Context, addr string, req *remoti
 // A retried message has WAIT=false, which the copy must not inherit.
 func (c *Consumer) retryProperties(m *message.Received, times, level int32) (message.Properties, error) {
 	p := m.Properties
-	for _, name := range []string{message.PropertyTransactionPrepared, message.PropertyWait, message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes} {
+	for _, name := range []string{message.PropertyTransactionPrepared, message.PropertyWait, property.ReconsumeTime, property.MaxReconsumeTimes} {
 		p = p.Delete(name)
 	}
 	if level <= 0 {
 		level = retryDelay + times - 1
 	}
-	origin, ok := p.Get(message.PropertyOriginMessageID)
+	origin, ok := p.Get(property.OriginMessageID)
 	if !ok {
 		origin = m.ID()
 	}
 	for _, v := range []struct{ name, value string }{
-		{message.PropertyOriginMessageID, origin},
+		{property.OriginMessageID, origin},
 		{message.PropertyRetryTopic, c.net.Namespace().Wrap(m.Topic)},
 		{message.PropertyDelay, strconv.Itoa(int(level))},
 	} {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/format/traces"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -20,11 +21,11 @@ type tracer struct {
 func (t *tracer) before(b *Batch) (records []trace.Record) {
 	call := trace.Record{Kind: trace.SubBefore, Time: time.Now().UnixMilli(), Success: true, Group: t.c.opts.Group, RequestID: t.c.net.UniqueID()}
 	for _, m := range b.Messages {
-		if m.Property(message.PropertyTraceSwitch) == "false" { // the broker wants no trace
+		if m.Property(property.TraceSwitch) == "false" { // the broker wants no trace
 			continue
 		}
 		r := call
-		r.Region, r.Topic, r.MessageID, r.OffsetID = m.Property(message.PropertyRegion), m.Topic, m.ID(), m.OffsetID()
+		r.Region, r.Topic, r.MessageID, r.OffsetID = m.Property(property.Region), m.Topic, m.ID(), m.OffsetID()
 		r.Tags, r.Keys, r.StoreHost = m.Tag(), m.Property(message.PropertyKeys), m.StoreHost.String()
 		r.BodyLength, r.RetryTimes = int(m.StoreSize), int(m.ReconsumeTimes)
 		records = append(records, r)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode/utf8"
 	"unsafe"
+
+	"github.com/rocketstore/rocketstore/internal/text/property"
 )
 
 // binaryMark begins a header's name or value that is stored in base 64.
@@ -140,13 +142,13 @@ func plainText(s string) bool {
 func systemProperty(name string) bool {
 	switch name {
 	case PropertyKeys, PropertyTags, PropertyWait, PropertyDelay, PropertyRetryTopic, PropertyRealTopic, PropertyRealQueueID,
-		PropertyTransactionPrepared, PropertyProducerGroup, PropertyMinOffset, PropertyMaxOffset, PropertyBuyerID,
-		PropertyOriginMessageID, PropertyTransferFlag, PropertyCorrectionFlag, PropertyMQ2Flag, PropertyReconsumeTime,
-		PropertyRegion, PropertyTraceSwitch, PropertyUniqueKey, PropertyExtendUniqueInfo, PropertyMaxReconsumeTimes,
-		PropertyConsumeStartTime, PropertyPreparedQueueOffset, PropertyTransactionCheckTimes, PropertyCheckImmunityTime,
-		PropertyInstanceID, PropertyCorrelationID, PropertyReplyToClient, PropertyReplyTTL, PropertyReplyArriveTime,
-		PropertyPushReplyTime, PropertyCluster, PropertyMessageType, PropertyInnerNum, PropertyInnerBase, PropertyMultiDispatch,
-		PropertyMultiQueueOffset, PropertyTransactionID, PropertyCRC32, PropertyStartDeliverTime,
+		PropertyTransactionPrepared, PropertyProducerGroup, property.MinOffset, property.MaxOffset, property.BuyerID,
+		property.OriginMessageID, property.TransferFlag, property.CorrectionFlag, property.MQ2Flag, property.ReconsumeTime,
+		property.Region, property.TraceSwitch, PropertyUniqueKey, property.ExtendUniqueInfo, property.MaxReconsumeTimes,
+		property.ConsumeStartTime, PropertyPreparedQueueOffset, PropertyTransactionCheckTimes, PropertyCheckImmunityTime,
+		property.InstanceID, property.CorrelationID, property.ReplyToClient, property.ReplyTTL, property.ReplyArriveTime,
+		property.PushReplyTime, PropertyCluster, property.MessageType, PropertyInnerNum, PropertyInnerBase, PropertyMultiDispatch,
+		PropertyMultiQueueOffset, PropertyTransactionID, PropertyCRC32, property.StartDeliverTime,
 		"1ST_POP_TIME", "BORN_TIMESTAMP", "DLQ_ORIGIN_MESSAGE_ID", "DLQ_ORIGIN_TOPIC", "DUP_INFO", "ORIGIN_GROUP", "POP_CK",
 		"POP_CK_OFFSET", "POP_OWNER", "PROPERTY_FORWARD_QUEUE_ID", "REDIRECT", "TRACE_CONTEXT", "TRANS_OFFSET", "__BORNHOST",
 		PropertyLiteTopic, PropertyOrderKey:

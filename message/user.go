@@ -7,31 +7,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/text/property"
 )
 
-// More names of properties that clients and brokers use. The store does not need them.
+// Names of the properties that ask for a later delivery.
 const (
-	PropertyMinOffset          = "MIN_OFFSET"
-	PropertyMaxOffset          = "MAX_OFFSET"
-	PropertyBuyerID            = "BUYER_ID"
-	PropertyOriginMessageID    = "ORIGIN_MESSAGE_ID"
-	PropertyTransferFlag       = "TRANSFER_FLAG"
-	PropertyCorrectionFlag     = "CORRECTION_FLAG"
-	PropertyMQ2Flag            = "MQ2_FLAG"
-	PropertyReconsumeTime      = "RECONSUME_TIME"
-	PropertyRegion             = "MSG_REGION"
-	PropertyTraceSwitch        = "TRACE_ON"
-	PropertyMaxReconsumeTimes  = "MAX_RECONSUME_TIMES"
-	PropertyConsumeStartTime   = "CONSUME_START_TIME"
-	PropertyExtendUniqueInfo   = "EXTEND_UNIQ_INFO"
-	PropertyInstanceID         = "INSTANCE_ID"
-	PropertyCorrelationID      = "CORRELATION_ID"
-	PropertyReplyToClient      = "REPLY_TO_CLIENT"
-	PropertyReplyTTL           = "TTL"
-	PropertyReplyArriveTime    = "ARRIVE_TIME"
-	PropertyPushReplyTime      = "PUSH_REPLY_TIME"
-	PropertyMessageType        = "MSG_TYPE"
-	PropertyStartDeliverTime   = "__STARTDELIVERTIME"
 	PropertyTimerDelayMillis   = "TIMER_DELAY_MS"
 	PropertyTimerDelaySeconds  = "TIMER_DELAY_SEC"
 	PropertyTimerDeliverMillis = "TIMER_DELIVER_MS"
@@ -41,13 +22,13 @@ const (
 func SystemProperties() []string {
 	names := []string{
 		PropertyKeys, PropertyTags, PropertyWait, PropertyDelay, PropertyRetryTopic, PropertyRealTopic, PropertyRealQueueID,
-		PropertyTransactionPrepared, PropertyProducerGroup, PropertyMinOffset, PropertyMaxOffset, PropertyBuyerID,
-		PropertyOriginMessageID, PropertyTransferFlag, PropertyCorrectionFlag, PropertyMQ2Flag, PropertyReconsumeTime,
-		PropertyRegion, PropertyTraceSwitch, PropertyUniqueKey, PropertyExtendUniqueInfo, PropertyMaxReconsumeTimes,
-		PropertyConsumeStartTime, PropertyPreparedQueueOffset, PropertyTransactionCheckTimes, PropertyCheckImmunityTime,
-		PropertyInstanceID, PropertyCorrelationID, PropertyReplyToClient, PropertyReplyTTL, PropertyReplyArriveTime,
-		PropertyPushReplyTime, PropertyCluster, PropertyMessageType, PropertyInnerNum, PropertyInnerBase, PropertyMultiDispatch,
-		PropertyMultiQueueOffset, PropertyTransactionID, PropertyCRC32, PropertyStartDeliverTime, PropertyTimerDelayMillis,
+		PropertyTransactionPrepared, PropertyProducerGroup, property.MinOffset, property.MaxOffset, property.BuyerID,
+		property.OriginMessageID, property.TransferFlag, property.CorrectionFlag, property.MQ2Flag, property.ReconsumeTime,
+		property.Region, property.TraceSwitch, PropertyUniqueKey, property.ExtendUniqueInfo, property.MaxReconsumeTimes,
+		property.ConsumeStartTime, PropertyPreparedQueueOffset, PropertyTransactionCheckTimes, PropertyCheckImmunityTime,
+		property.InstanceID, property.CorrelationID, property.ReplyToClient, property.ReplyTTL, property.ReplyArriveTime,
+		property.PushReplyTime, PropertyCluster, property.MessageType, PropertyInnerNum, PropertyInnerBase, PropertyMultiDispatch,
+		PropertyMultiQueueOffset, PropertyTransactionID, PropertyCRC32, property.StartDeliverTime, PropertyTimerDelayMillis,
 		PropertyTimerDelaySeconds, PropertyTimerDeliverMillis,
 	}
 	slices.Sort(names)

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/format/traces"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -102,7 +103,7 @@ func (p *Producer) prepareInto(r *prepared, m *message.Message, sysFlag message.
 	if err := p.checkBody(m); err != nil {
 		return err
 	}
-	r.reply = m.Property(message.PropertyMessageType) == replyType
+	r.reply = m.Property(property.MessageType) == replyType
 	err := p.encodeProperties(m, r, add, now)
 	if err != nil {
 		return err
@@ -125,7 +126,7 @@ func timed(m *message.Message) bool {
 
 // delayed reports whether a message asks for a later delivery in any way.
 func delayed(m *message.Message) bool {
-	return m.Property(message.PropertyDelay) != "" || timed(m) || m.Property(message.PropertyStartDeliverTime) != ""
+	return m.Property(message.PropertyDelay) != "" || timed(m) || m.Property(property.StartDeliverTime) != ""
 }
 
 // typeOf returns a message's type for tracing.
@@ -162,12 +163,12 @@ func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []strin
 			continue
 		case message.PropertyWait:
 			wait, r.noWait = true, value == "false"
-		case message.PropertyReconsumeTime:
+		case property.ReconsumeTime:
 			if toRetry {
 				r.reconsumed = value
 				continue
 			}
-		case message.PropertyMaxReconsumeTimes:
+		case property.MaxReconsumeTimes:
 			if toRetry {
 				r.maxTries = value
 				continue

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -51,9 +52,9 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 	id := rand.Text() // an account that could guess it could claim the reply
 	asked := *m
 	for _, pair := range [][2]string{
-		{message.PropertyCorrelationID, id},
-		{message.PropertyReplyToClient, p.client.ID()},
-		{message.PropertyReplyTTL, strconv.FormatInt(time.Until(deadline).Milliseconds(), 10)},
+		{property.CorrelationID, id},
+		{property.ReplyToClient, p.client.ID()},
+		{property.ReplyTTL, strconv.FormatInt(time.Until(deadline).Milliseconds(), 10)},
 	} {
 		var err error
 		if asked.Properties, err = asked.Properties.Set(pair[0], pair[1]); err != nil {
@@ -106,7 +107,7 @@ func (p *Producer) announce(ctx context.Context, topic string) error {
 
 // TakeReply implements client.Producer.
 func (p member) TakeReply(m *message.Received) bool {
-	c, ok := p.requests.remove(m.Property(message.PropertyCorrelationID))
+	c, ok := p.requests.remove(m.Property(property.CorrelationID))
 	if ok {
 		c <- m
 	}
@@ -117,16 +118,16 @@ func (p member) TakeReply(m *message.Received) bool {
 // error matches [ErrInvalidMessage] if the message is not a request.
 func Reply(to *message.Received, body []byte) (*message.Message, error) {
 	cluster := to.Property(message.PropertyCluster)
-	id, client := to.Property(message.PropertyCorrelationID), to.Property(message.PropertyReplyToClient)
+	id, client := to.Property(property.CorrelationID), to.Property(property.ReplyToClient)
 	if cluster == "" || id == "" || client == "" {
 		return nil, fmt.Errorf("%w: message %s is not a request", ErrInvalidMessage, to.ID())
 	}
 	m := &message.Message{Topic: cluster + "_REPLY_TOPIC", Body: body}
 	pairs := []string{
-		message.PropertyMessageType, replyType, message.PropertyCorrelationID, id, message.PropertyReplyToClient, client,
+		property.MessageType, replyType, property.CorrelationID, id, property.ReplyToClient, client,
 	}
-	if ttl := to.Property(message.PropertyReplyTTL); ttl != "" {
-		pairs = append(pairs, message.PropertyReplyTTL, ttl)
+	if ttl := to.Property(property.ReplyTTL); ttl != "" {
+		pairs = append(pairs, property.ReplyTTL, ttl)
 	}
 	var err error
 	m.Properties, err = message.NewProperties(pairs...)

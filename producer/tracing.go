@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/format/traces"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -63,7 +64,7 @@ func (p *Producer) traceEnd(m *message.Message, state TransactionState, r trace.
 		return
 	}
 	r.Kind, r.Time, r.Group, r.Type, r.State = trace.EndTransaction, time.Now().UnixMilli(), p.group, traces.Commit, state.String()
-	r.Region = cmp.Or(m.Property(message.PropertyRegion), trace.DefaultRegion)
+	r.Region = cmp.Or(m.Property(property.Region), trace.DefaultRegion)
 	r.Tags, r.Keys = m.Tag(), m.Property(message.PropertyKeys)
 	r.TransactionID = cmp.Or(r.TransactionID, r.MessageID)
 	p.tracer.Append(r)

@@ -124,7 +124,7 @@ func (a *adopter) adoptIndex(keep int, proof *index.Proof, from int64) {
 	_, end := p.Log.Bounds()
 	p.Index.Adopt(keep, proof, func(put func(index.Keys)) error {
 		return p.eachRecord(from, end, func(r *commitlog.Record) error {
-			put(derive.IndexKeys(p.Derive, r))
+			put(derive.IndexKeys(p.rules(), r))
 			return nil
 		})
 	})

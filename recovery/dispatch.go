@@ -51,7 +51,7 @@ const batchSize = 64
 type Dispatcher struct {
 	log     *commitlog.Log
 	reader  *commitlog.Reader
-	derive  *Deriver
+	derive  *derive.Deriver
 	sinks   []Sink
 	stages  []stage // the sinks, grouped
 	records [batchSize]commitlog.Record
@@ -77,7 +77,7 @@ type stage struct {
 }
 
 // NewDispatcher returns a dispatcher that starts at physical offset from.
-func NewDispatcher(log *commitlog.Log, derive *Deriver, from int64, sinks ...Sink) *Dispatcher {
+func NewDispatcher(log *commitlog.Log, derive *derive.Deriver, from int64, sinks ...Sink) *Dispatcher {
 	d := &Dispatcher{log: log, reader: log.NewReader(from), derive: derive, sinks: sinks, last: -1}
 	d.SetLimit(math.MaxInt64)
 	for _, s := range sinks {
@@ -245,7 +245,7 @@ const recentQueues = 64
 // queueSink puts units into consume queues.
 type queueSink struct {
 	table   *consumequeue.Table
-	derive  *Deriver
+	derive  *derive.Deriver
 	warn    func(Warning)
 	belongs func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool // whether a unit fits the record that it points to
 	ext     *derive.Extensions                                              // nil accepts every extension address
@@ -262,7 +262,7 @@ type queueSink struct {
 
 // NewQueueSink returns the sink for consume queues. warn receives its repairs. When a record finds another unit at
 // its queue offset, that unit stays if belongs reports that it matches a record. belongs may be nil.
-func NewQueueSink(t *consumequeue.Table, d *Deriver, warn func(Warning), belongs func(*consumequeue.Queue, int64, consumequeue.Unit) bool) Sink {
+func NewQueueSink(t *consumequeue.Table, d *derive.Deriver, warn func(Warning), belongs func(*consumequeue.Queue, int64, consumequeue.Unit) bool) Sink {
 	return &queueSink{table: t, derive: d, warn: warn, belongs: belongs}
 }
 

@@ -65,5 +65,5 @@ func (s *queueSink) reclaim(q *consumequeue.Queue, p derive.Placement) (bool, er
 func (p *Parts) claimed(q *consumequeue.Queue, u consumequeue.Unit) bool {
 	r, v, err := p.Log.ReadCopy(u.PhysicalOffset)
 	defer v.Release()
-	return err == nil && derive.IsClaim(p.Derive, &r, q.Topic(), q.ID())
+	return err == nil && derive.IsClaim(p.rules(), &r, q.Topic(), q.ID())
 }

@@ -11,7 +11,7 @@ import (
 // indexSink puts keys into the index.
 type indexSink struct {
 	index  *index.Index
-	derive *Deriver
+	derive *derive.Deriver
 	from   int64
 	hashes []int32        // of the current batch
 	hashed []index.Hashed // its records
@@ -21,7 +21,7 @@ type indexSink struct {
 const maxHashes = 1 << 14
 
 // NewIndexSink returns the sink for the key index. It skips records before from.
-func NewIndexSink(x *index.Index, d *Deriver, from int64) Sink {
+func NewIndexSink(x *index.Index, d *derive.Deriver, from int64) Sink {
 	return &indexSink{index: x, derive: d, from: from}
 }
 

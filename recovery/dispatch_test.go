@@ -142,14 +142,14 @@ type derived struct {
 	fsys         *memfs.FS
 	queues       *consumequeue.Table
 	queue, index recovery.Sink
-	derive       *recovery.Deriver
+	derive       *derive.Deriver
 	warnings     []recovery.Warning
 }
 
 func newDerived(t *testing.T) *derived {
 	d := &derived{fsys: memfs.New()}
 	var err error
-	d.derive, err = recovery.NewDeriver(dialect.V49(), "")
+	d.derive, err = derive.New(dialect.V49(), "")
 	require.NoError(t, err)
 	d.queues, err = consumequeue.OpenTable(d.fsys, "consumequeue", &consumequeue.Options{SegmentSize: 50 * consumequeue.UnitSize, MaxHole: derive.MaxFillerRun})
 	require.NoError(t, err)

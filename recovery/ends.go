@@ -12,7 +12,7 @@ import (
 )
 
 // queueEnds returns the table that says where the queues continue. It exists once planning has begun.
-func (p *Parts) queueEnds() *ends.Table { return derive.EndsOf(p.Derive) }
+func (p *Parts) queueEnds() *ends.Table { return derive.EndsOf(p.rules()) }
 
 // loadEnds reads the table for a program. A store has set its own, and has no Deriver.Next.
 func (p *Parts) loadEnds() error {
@@ -20,7 +20,7 @@ func (p *Parts) loadEnds() error {
 		return nil
 	}
 	table, err := ends.Load(p.FS)
-	derive.UseEnds(p.Derive, table)
+	derive.UseEnds(p.rules(), table)
 	if p.Derive.Next == nil {
 		p.Derive.Next = derive.NextOffsets{}
 	}

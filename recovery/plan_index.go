@@ -247,7 +247,7 @@ func (p *indexPlanner) firstKeyed(from, to int64) int64 {
 			if r == nil || r.PhysicalOffset >= to {
 				return err
 			}
-			if unique, keys := p.Derive.Keys(r); len(unique)+len(keys) > 0 {
+			if unique, keys := p.rules().Keys(r); len(unique)+len(keys) > 0 {
 				found = r.PhysicalOffset
 			}
 		}

@@ -251,8 +251,8 @@ func (p *queuePlanner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 // warnOfGuessedLevels warns about each level whose missing units get guessed delivery times.
 func (p *queuePlanner) warnOfGuessedLevels() {
 	for _, k := range p.w.sortedQueues() {
-		if k.Topic == names.ScheduleTopic && p.Derive.GuessesLevel(k.ID) && p.isBehind(k) {
-			p.d.warn(Warning{Kind: kinds.DelayLevels, File: path.Join(QueueDir, k.String()), Text: p.Derive.GuessText(k.ID)})
+		if k.Topic == names.ScheduleTopic && p.rules().GuessesLevel(k.ID) && p.isBehind(k) {
+			p.d.warn(Warning{Kind: kinds.DelayLevels, File: path.Join(QueueDir, k.String()), Text: p.rules().GuessText(k.ID)})
 		}
 	}
 }

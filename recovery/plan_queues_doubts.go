@@ -159,7 +159,7 @@ func (p *queuePlanner) isCovered(segment int64, c cover) bool {
 // can have other records without units, for example those of a deleted topic.
 func (p *queuePlanner) mayConfirm(ctx context.Context, segment int64, doubts map[names.Queue][]doubt) bool {
 	defer p.Log.Queue().Evict(segment)
-	scan := newWalk(p.Log, p.Derive).walkSegment(ctx, segment, segment)
+	scan := newWalk(p.Log, p.rules()).walkSegment(ctx, segment, segment)
 	if scan.err != nil || !scan.continues {
 		return true
 	}

@@ -73,7 +73,7 @@ func (a *adopter) adoptFolderless() error {
 	sink := a.newQueueSink()
 	start, end := a.Log.Bounds()
 	return a.eachRecord(start, end, func(r *commitlog.Record) error {
-		return a.Derive.Units(r, func(p derive.Placement) error {
+		return a.rules().Units(r, func(p derive.Placement) error {
 			switch {
 			case !a.d.folderless[string(p.Topic)]:
 				return nil

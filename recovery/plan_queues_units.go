@@ -47,7 +47,7 @@ func (p *queuePlanner) compareUnit(q *consumequeue.Queue, at int64, u consumeque
 		return unitWrong
 	}
 	defer v.Release()
-	if p.Derive.HasUnit(&r, q.Topic(), q.ID(), at, u) {
+	if p.rules().HasUnit(&r, q.Topic(), q.ID(), at, u) {
 		return unitRight
 	}
 	return unitWrong
@@ -120,7 +120,7 @@ func (p *queuePlanner) confirmEdges(ctx context.Context, start int64) error {
 				continue
 			}
 			*buffer = slices.Grow((*buffer)[:0], int(u.Size))
-			if r, ok := p.probe((*buffer)[:u.Size], u.PhysicalOffset); ok && p.Derive.HasUnit(&r, q.Topic(), q.ID(), at, u) {
+			if r, ok := p.probe((*buffer)[:u.Size], u.PhysicalOffset); ok && p.rules().HasUnit(&r, q.Topic(), q.ID(), at, u) {
 				mu.Lock()
 				p.confirmed[unitPlace{q, at}] = true
 				mu.Unlock()

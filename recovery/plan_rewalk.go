@@ -63,7 +63,7 @@ func (p *planner) walkEnough(ctx context.Context) error {
 
 // walkOnce replaces the walk with one that begins at the decision's start.
 func (p *planner) walkOnce(ctx context.Context) error {
-	p.w = newWalk(p.Log, p.Derive)
+	p.w = newWalk(p.Log, p.rules())
 	p.log.prepareWalk()
 	p.queues.prepareWalk()
 	p.index.prepareWalk()

@@ -55,7 +55,7 @@ type damagedRange struct {
 // walk is a pass over the log's records from a start on.
 type walk struct {
 	log    *commitlog.Log
-	derive *Deriver
+	derive *derive.Deriver
 	index  []index.FileInfo // all files, oldest first
 	budget *cacheBudget     // nil: nothing is cached for the replay
 	skip   bool             // skip damage that good records follow
@@ -97,7 +97,7 @@ type walk struct {
 	head, headPastEnd int64 // physical offsets of the last batch head before and after end, -1 none
 }
 
-func newWalk(log *commitlog.Log, d *Deriver) *walk {
+func newWalk(log *commitlog.Log, d *derive.Deriver) *walk {
 	return &walk{
 		log: log, derive: d, queues: make(map[names.Queue]*span), deleted: deletedSpans{}, limit: math.MaxInt64,
 		last: -1, lastKeyed: -1, unindexed: -1, head: -1, headPastEnd: -1,
@@ -271,7 +271,7 @@ type segmentScan struct {
 	deletions *derive.Deletions
 	deleted   deletedSpans
 	prepared  []int64 // see walk
-	derive    *Deriver
+	derive    *derive.Deriver
 	derived   derive.Derived // of the current record
 }
 

@@ -182,7 +182,7 @@ func (d *Decision) fillerChanges(p *Parts) (changes []Change) {
 		if pl.rebuild || d.dropDerived || pl.walkedEnd >= pl.end {
 			continue
 		}
-		tail, err := p.Derive.TailOf(pl.queue, pl.end, pl.end)
+		tail, err := p.rules().TailOf(pl.queue, pl.end, pl.end)
 		if end := max(pl.walkedEnd, tail.End); err == nil && end < pl.end {
 			what := rangeWithVerb("unit", end, pl.end-1, "is a filler", "are fillers") + " at the end; cut"
 			changes = append(changes, Change{pl.queue.Dir(), what})
@@ -262,13 +262,13 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 		if q == nil || told[q] || pl.QueueOffset >= ends[q] || pl.Unit.PhysicalOffset < d.recreated[names.Queue{Topic: q.Topic(), ID: q.ID()}] {
 			return nil
 		}
-		if u, err := q.Get(pl.QueueOffset); err == nil && !p.Derive.SameUnit(u, pl.Unit, q, ext) {
+		if u, err := q.Get(pl.QueueOffset); err == nil && !p.rules().SameUnit(u, pl.Unit, q, ext) {
 			told[q] = true
 			add(q.Dir(), "unit %d (byte %d), and maybe more, compared with its record and rewritten if it is wrong", pl.QueueOffset, pl.QueueOffset*consumequeue.UnitSize)
 		}
 		return nil
 	}
-	err := p.eachRecord(d.replayFrom, d.LogEnd, func(r *commitlog.Record) error { return cmp.Or(ctx.Err(), p.Derive.Units(r, compare)) })
+	err := p.eachRecord(d.replayFrom, d.LogEnd, func(r *commitlog.Record) error { return cmp.Or(ctx.Err(), p.rules().Units(r, compare)) })
 	if err != nil {
 		return err
 	}

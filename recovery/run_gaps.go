@@ -52,7 +52,7 @@ func (r *runner) fillGaps() error {
 		if _, end := q.Bounds(); !ok || span[0] >= end {
 			continue
 		}
-		err := r.Derive.MendGaps(q, span[0], span[1], func(at int64, u consumequeue.Unit) bool {
+		err := r.rules().MendGaps(q, span[0], span[1], func(at int64, u consumequeue.Unit) bool {
 			if skipped := u.Valid() && r.d.inDamage(u.PhysicalOffset); skipped {
 				return true
 			}
@@ -91,7 +91,7 @@ func (r *runner) keepEnds() error {
 		if pl.formerEnd == 0 {
 			continue
 		}
-		if err := r.Derive.KeepEnd(pl.queue, pl.formerEnd); err != nil {
+		if err := r.rules().KeepEnd(pl.queue, pl.formerEnd); err != nil {
 			return err
 		}
 	}

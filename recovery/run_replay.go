@@ -18,9 +18,9 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 		sinks = append(sinks, &stateSink{log: r.Log, table: r.Tx.States, from: r.d.LogEnd, warn: r.warn}, NewRedoSink(r.Tx.Redo))
 	}
 	if r.Index != nil {
-		sinks = append(sinks, NewIndexSink(r.Index, r.Derive, r.d.indexFrom))
+		sinks = append(sinks, NewIndexSink(r.Index, r.rules(), r.d.indexFrom))
 	}
-	live := NewDispatcher(r.Log, r.Derive, r.d.replayFrom, sinks...)
+	live := NewDispatcher(r.Log, r.rules(), r.d.replayFrom, sinks...)
 	live.OnProgress(r.followReplay())
 	live.skipCRC(true) // the walk has checked them
 	err := r.replayCached(ctx, live, queues)
@@ -54,7 +54,7 @@ func (r *runner) newQueueSink() *queueSink {
 		return p.compareUnit(q, at, u) == unitRight
 	}
 	return &queueSink{
-		table: r.Queues, derive: r.Derive, warn: r.warn, belongs: isRight,
+		table: r.Queues, derive: r.rules(), warn: r.warn, belongs: isRight,
 		ext: &derive.Extensions{FS: r.FS}, recreated: r.d.recreated, skipped: r.d.trackSkipped, rewrote: r.trackChanged,
 	}
 }

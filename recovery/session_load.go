@@ -119,10 +119,10 @@ func (p *Parts) loadStop(marker *ownfile.Marker, levels string) (err error) {
 	if p.Hint != nil {
 		from.SavedFrom = p.Hint.Dispatched
 	}
-	if from.Shown, err = p.Derive.StoredDelays(p.FS, p.Log, p.Queues); err != nil {
+	if from.Shown, err = p.rules().StoredDelays(p.FS, p.Log, p.Queues); err != nil {
 		return err
 	}
-	return p.Derive.LearnLevels(from)
+	return p.rules().LearnLevels(from)
 }
 
 // resumeEnds makes each queue continue after the offsets that it has given out, even if their messages have expired or are lost.

@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -134,7 +135,7 @@ func compareProperties(t *testing.T, w *commitlog.Record, want, got map[string]s
 		require.NotContains(t, got, name)
 		delete(want, name)
 	}
-	for _, name := range []string{message.PropertyCluster, message.PropertyRegion, message.PropertyTraceSwitch, message.PropertyWait} { // set by the broker
+	for _, name := range []string{message.PropertyCluster, property.Region, property.TraceSwitch, message.PropertyWait} { // set by the broker
 		delete(want, name)
 	}
 	for name, value := range want {

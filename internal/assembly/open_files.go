@@ -59,7 +59,7 @@ func (s *opener) openParts() error {
 	}
 	s.deriver = &derive.Deriver{Dialect: s.dialect, ReadTo: derive.ReadOffsets(s.progress.OffsetsFile())}
 	derive.UseEnds(s.deriver, s.ends)
-	s.parts = &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.positions, SizeUnsure: s.shape.unsure, Progress: s.progress}
+	s.parts = &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: (*recovery.Deriver)(s.deriver), Hint: s.shape.positions, SizeUnsure: s.shape.unsure, Progress: s.progress}
 	p := s.parts
 	if err := s.learnLevels(p); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -68,15 +69,15 @@ func (c *Sends) addRequest(s *SendRequest) {
 	if c.acl == nil {
 		return
 	}
-	if id, asks := s.Properties.Get(message.PropertyReplyToClient); asks {
-		correlation, _ := s.Properties.Get(message.PropertyCorrelationID)
+	if id, asks := s.Properties.Get(property.ReplyToClient); asks {
+		correlation, _ := s.Properties.Get(property.CorrelationID)
 		c.clients.AddRequest(s.owner.Account, id, correlation)
 	}
 }
 
 // requesterOf returns the client that a reply is meant for. It must have the right to read the reply.
 func (c *Sends) requesterOf(who *Caller, id string, s *SendRequest) (clients.Session, error) {
-	correlation, _ := s.Properties.Get(message.PropertyCorrelationID)
+	correlation, _ := s.Properties.Get(property.CorrelationID)
 	candidates := c.clients.Requesters(id, correlation, who.Account())
 	if len(candidates) == 0 {
 		return nil, refusal.Invalid.Errorf("push reply message fail, channel of <%s> not found.", id)
@@ -98,16 +99,16 @@ func (c *Sends) requesterOf(who *Caller, id string, s *SendRequest) (clients.Ses
 
 // pushReply sends a reply to its client and waits for the acknowledgment.
 func (c *Sends) pushReply(ctx context.Context, who *Caller, s *SendRequest, push Push) error {
-	id, ok := s.Properties.Get(message.PropertyReplyToClient)
+	id, ok := s.Properties.Get(property.ReplyToClient)
 	if !ok {
-		return refusal.Invalid.Errorf("%s is null, can not reply message", message.PropertyReplyToClient)
+		return refusal.Invalid.Errorf("%s is null, can not reply message", property.ReplyToClient)
 	}
 	client, err := c.requesterOf(who, id, s)
 	if err != nil {
 		return err
 	}
 	now := time.Now().UnixMilli()
-	properties, err := s.Properties.Set(message.PropertyPushReplyTime, strconv.FormatInt(now, 10))
+	properties, err := s.Properties.Set(property.PushReplyTime, strconv.FormatInt(now, 10))
 	if err != nil {
 		return refusal.IllegalMessage.Errorf("%v", err)
 	}

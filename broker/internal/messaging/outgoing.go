@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -49,7 +50,7 @@ func (o *outgoing) fill(m *message.Received, topic *pb.Resource, u unpackers) (e
 		}
 	}
 	if p.MessageId == "" {
-		p.MessageId = cmp.Or(validText(m.Property(message.PropertyOriginMessageID)), m.OffsetID())
+		p.MessageId = cmp.Or(validText(m.Property(property.OriginMessageID)), m.OffsetID())
 	}
 	if p.BornHost == "" {
 		p.BornHost = m.BornHost.Addr.String()

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/service/servicetest"
+	"github.com/rocketstore/rocketstore/internal/test/servicetest"
 	"github.com/rocketstore/rocketstore/message"
 )
 

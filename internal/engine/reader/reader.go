@@ -58,7 +58,7 @@ type Reader struct {
 
 // New returns a reader for a store's files. All records before the physical offset in dispatched are in their queues.
 func New(p *recovery.Parts, dispatched *atomic.Int64) *Reader {
-	return &Reader{Log: p.Log, log: p.Log, fsys: p.FS, queues: p.Queues, deriver: p.Derive, dispatched: dispatched}
+	return &Reader{Log: p.Log, log: p.Log, fsys: p.FS, queues: p.Queues, deriver: (*derive.Deriver)(p.Derive), dispatched: dispatched}
 }
 
 // Dispatched returns the physical offset before which all records are in their queues.

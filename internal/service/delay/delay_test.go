@@ -10,12 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/service/delay"
-	"github.com/rocketstore/rocketstore/internal/service/servicetest"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/test/servicetest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 func newService(store *servicetest.Store) *delay.Service {
-	return delay.New(store, delay.Options{Deriver: store.Parts.Derive, Refusal: func() error { return nil }, Logger: slog.New(slog.DiscardHandler)})
+	return delay.New(store, delay.Options{Deriver: (*derive.Deriver)(store.Parts.Derive), Refusal: func() error { return nil }, Logger: slog.New(slog.DiscardHandler)})
 }
 
 // schedule stores messages for topic T at level 1.

@@ -37,7 +37,7 @@ func (f FirstLetter) String() string {
 
 // FirstLetterOf returns the first record of a dead letter, and whether that is another one than r.
 func FirstLetterOf(r *commitlog.Record) (_ FirstLetter, moved bool) {
-	time, at, _ := strings.Cut(property(r, reserved.FirstLetter), " ")
+	time, at, _ := strings.Cut(propertyOf(r, reserved.FirstLetter), " ")
 	if f := (FirstLetter{number(time, 63), number(at, 63)}); f.Time >= 0 && f.At >= 0 {
 		return f, true
 	}
@@ -135,7 +135,7 @@ func ownerOf(r *commitlog.Record, q windowKey) (k pops.Key, ok bool) {
 	}
 	k, from := pops.KeyOf(topic, group)
 	if from == pops.FromTopic { // a dead letter of POP can name its retry topic
-		k, _ = pops.KeyOf(property(r, message.PropertyRetryTopic), group)
+		k, _ = pops.KeyOf(propertyOf(r, message.PropertyRetryTopic), group)
 	}
 	return k, true
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -45,18 +46,18 @@ func (o Original) String() string {
 
 // OriginalOf returns what the properties of a copy say. RocketMQ and earlier releases do not record the offset.
 func OriginalOf(r *commitlog.Record) Original {
-	id, rest, _ := strings.Cut(property(r, reserved.Original), " ")
+	id, rest, _ := strings.Cut(propertyOf(r, reserved.Original), " ")
 	offset, stored, _ := strings.Cut(rest, " ")
 	o := Original{QueueID: int32(number(id, 31)), Offset: number(offset, 63), StoreTime: number(stored, 63)}
 	if o.QueueID >= 0 && o.Offset >= 0 && o.StoreTime >= 0 {
 		return o
 	}
-	_, id, _ = strings.Cut(property(r, reserved.Owner), " ")
-	o = Original{int32(number(id, 31)), -1, r.StoreTimestamp, number(property(r, reserved.StandIn), 63)}
+	_, id, _ = strings.Cut(propertyOf(r, reserved.Owner), " ")
+	o = Original{int32(number(id, 31)), -1, r.StoreTimestamp, number(propertyOf(r, reserved.StandIn), 63)}
 	if o.StandIn < 0 {
 		o.StandIn = r.PhysicalOffset
 	}
-	if popped := number(property(r, reserved.FirstPop), 63); popped > 0 {
+	if popped := number(propertyOf(r, reserved.FirstPop), 63); popped > 0 {
 		o.StoreTime = min(o.StoreTime, popped)
 	}
 	return o
@@ -65,7 +66,7 @@ func OriginalOf(r *commitlog.Record) Original {
 // findOriginal also follows the id in a pull consumer's retry. A client may have set that id, so the two records must be alike.
 // r is invalid afterwards.
 func findOriginal(src Source, topic string, r *commitlog.Record) Original {
-	o, id := OriginalOf(r), property(r, message.PropertyOriginMessageID)
+	o, id := OriginalOf(r), propertyOf(r, property.OriginMessageID)
 	if o.Offset >= 0 || id == "" {
 		return o
 	}
@@ -80,7 +81,7 @@ func findOriginal(src Source, topic string, r *commitlog.Record) Original {
 	return o
 }
 
-func property(r *commitlog.Record, name string) string {
+func propertyOf(r *commitlog.Record, name string) string {
 	return string(message.Lookup(r.Properties, name))
 }
 

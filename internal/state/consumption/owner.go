@@ -28,15 +28,15 @@ func (t Tables) Owner(topic string, r *commitlog.Record) string {
 	if !ok {
 		return ""
 	}
-	owner, _, _ := strings.Cut(property(r, reserved.Owner), " ")
+	owner, _, _ := strings.Cut(propertyOf(r, reserved.Owner), " ")
 	beforePlus, _, _ := strings.Cut(name, "+")
-	for _, group := range [...]string{owner, beforePlus, property(r, reserved.OriginGroup)} {
+	for _, group := range [...]string{owner, beforePlus, propertyOf(r, reserved.OriginGroup)} {
 		if _, ok := names.CutPopRetry(topic, group); ok && group != "" {
 			return group
 		}
 	}
-	popped := property(r, reserved.FirstPop) != ""
-	if sentBack := property(r, message.PropertyRetryTopic) != ""; sentBack {
+	popped := propertyOf(r, reserved.FirstPop) != ""
+	if sentBack := propertyOf(r, message.PropertyRetryTopic) != ""; sentBack {
 		if !popped || t.Reads(name, topic) {
 			return name
 		}

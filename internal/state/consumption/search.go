@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -107,7 +108,7 @@ func decodeRevive(r *commitlog.Record) (revive.Record, bool) {
 	if !bytes.HasPrefix(topic, []byte(names.RevivePrefix)) {
 		return revive.Record{}, false
 	}
-	d, err := revive.Decode(property(r, message.PropertyTags), r.Body)
+	d, err := revive.Decode(propertyOf(r, message.PropertyTags), r.Body)
 	return d, err == nil
 }
 
@@ -123,7 +124,7 @@ func ShowsPop(r *commitlog.Record) (pops.Key, bool) {
 func (s *Search) Copies(ctx context.Context, r *commitlog.Record, topics []string) (found []int64, _ error) {
 	first, id := backlog.Original{QueueID: r.QueueID, Offset: r.QueueOffset, StoreTime: r.StoreTimestamp}, r.ID()
 	if names.OfGroup(r.Topic) {
-		first, id = backlog.OriginalOf(r), cmp.Or(property(r, message.PropertyOriginMessageID), id)
+		first, id = backlog.OriginalOf(r), cmp.Or(propertyOf(r, property.OriginMessageID), id)
 	}
 	homes := origin.Of(nil, string(r.Topic), message.Properties(r.Properties))
 	isHome := func(p origin.Pair) bool {
@@ -133,7 +134,7 @@ func (s *Search) Copies(ctx context.Context, r *commitlog.Record, topics []strin
 		if first.Offset >= 0 && backlog.OriginalOf(c) == first {
 			return true
 		}
-		return property(c, message.PropertyOriginMessageID) == id
+		return propertyOf(c, property.OriginMessageID) == id
 	}
 	var queues []names.Queue
 	for _, topic := range topics {

@@ -41,7 +41,7 @@ func StandingOf(r *commitlog.Record, group string, offsets *config.ConsumerOffse
 }
 
 func standingOfLetter(r *commitlog.Record, group string, jobs *pops.State) Standing {
-	k, _ := pops.KeyOf(property(r, message.PropertyRetryTopic), group)
+	k, _ := pops.KeyOf(propertyOf(r, message.PropertyRetryTopic), group)
 	switch end := jobs.Letters(k).EndOfLetter(r.QueueOffset); {
 	case end == 0 || r.QueueID != 0:
 		return Dead
@@ -68,14 +68,14 @@ const (
 // CauseOf returns the cause of a record in a group's retry topic. afterDeath says that the group's previous copy is a dead letter.
 func CauseOf(r *commitlog.Record, group string, afterDeath bool) Cause {
 	_, popped := names.CutPopRetry(string(r.Topic), group)
-	neverPopped := property(r, reserved.FirstPop) == ""
+	neverPopped := propertyOf(r, reserved.FirstPop) == ""
 	startsOver := afterDeath || neverPopped
 	switch {
 	case pops.IsParked(r):
 		return Moved
 	case r.ReconsumeTimes == 0 && startsOver:
 		return SentAgain
-	case r.ReconsumeTimes == 0 && popped && property(r, reserved.Owner) != "" && property(r, reserved.Rank) == "":
+	case r.ReconsumeTimes == 0 && popped && propertyOf(r, reserved.Owner) != "" && propertyOf(r, reserved.Rank) == "":
 		return Postponed
 	case popped:
 		return Unacknowledged
@@ -83,6 +83,6 @@ func CauseOf(r *commitlog.Record, group string, afterDeath bool) Cause {
 	return SentBack
 }
 
-func property(r *commitlog.Record, name string) string {
+func propertyOf(r *commitlog.Record, name string) string {
 	return string(message.Lookup(r.Properties, name))
 }

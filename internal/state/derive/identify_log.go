@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -94,7 +95,7 @@ func (e *evidence) addRecord(r *commitlog.Record) {
 		e.client = at(line49, "record at %d has UNIQ_KEY or CLUSTER")
 	}
 	ended := bytes.HasSuffix(r.Properties, []byte{2})
-	if e.region.line == "" && ended && has(message.PropertyRegion) && has(message.PropertyTraceSwitch) {
+	if e.region.line == "" && ended && has(property.Region) && has(property.TraceSwitch) {
 		e.region = at(line53, "record at %d has MSG_REGION and TRACE_ON")
 	}
 	if ended && r.BornHost != r.StoreHost && r.BornHost.Port != 0 {

@@ -40,7 +40,7 @@ func ReadOffsets(stored *config.ConsumerOffsets) NextOffsets {
 	return read
 }
 
-// UseEnds gives a Deriver the table of its store. It is not a method, because those of Deriver are public API.
+// UseEnds gives a Deriver the table of its store.
 func UseEnds(d *Deriver, t *ends.Table) { d.ends = t }
 
 // EndsOf returns the table that [UseEnds] has set, or nil.

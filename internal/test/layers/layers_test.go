@@ -56,7 +56,7 @@ var libraries = map[string]string{
 	"github.com/spf13":                    "storectl",
 	"github.com/prometheus/client_golang": "storectl",
 	"github.com/schollz/progressbar/v3":   "storectl",
-	"github.com/stretchr/testify":         "internal/test internal/service/servicetest _test",
+	"github.com/stretchr/testify":         "internal/test _test",
 	"github.com/anishathalye/porcupine":   "internal/test",
 	"github.com/rogpeppe/go-internal":     "_test",
 	"pgregory.net/rapid":                  "_test",

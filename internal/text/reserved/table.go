@@ -6,6 +6,7 @@ package reserved
 
 import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -68,20 +69,20 @@ const (
 var Table = []Row{
 	// These describe a message, or say how it is delivered. They affect no other topic.
 	rowsOf(Property, Client, message.PropertyKeys, message.PropertyTags, message.PropertyUniqueKey, message.PropertyWait,
-		message.PropertyDelay, message.PropertyStartDeliverTime, message.PropertyTimerDelaySeconds, message.PropertyTimerDelayMillis,
+		message.PropertyDelay, property.StartDeliverTime, message.PropertyTimerDelaySeconds, message.PropertyTimerDelayMillis,
 		message.PropertyTimerDeliverMillis, "TIMER_DELAY_LEVEL", "TIMER_DEL_UNIQKEY", message.PropertyOrderKey, "__BORNHOST", "BORN_TIMESTAMP",
 		"TRACE_CONTEXT", message.PropertyTransactionPrepared, message.PropertyProducerGroup, message.PropertyCheckImmunityTime,
-		message.PropertyTransactionID, "_SYS_SENDER", "_SYS_SENDER_ACCOUNT", "_SYS_COMPRESSION", message.PropertyMessageType,
-		message.PropertyCorrelationID, message.PropertyReplyToClient, message.PropertyReplyTTL, message.PropertyPriority),
+		message.PropertyTransactionID, "_SYS_SENDER", "_SYS_SENDER_ACCOUNT", "_SYS_COMPRESSION", property.MessageType,
+		property.CorrelationID, property.ReplyToClient, property.ReplyTTL, message.PropertyPriority),
 	// These tell that a forwarded message has served its delay.
 	rowsOf(Property, Client, "TIMER_OUT_MS", "TIMER_ENQUEUE_MS", "TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES", "TIMER_SERVED"),
 	// The broker writes over these where RocketMQ does, and decides nothing by them.
-	rowsOf(Property, Client, message.PropertyCluster, message.PropertyRegion, message.PropertyTraceSwitch, message.PropertyPushReplyTime),
+	rowsOf(Property, Client, message.PropertyCluster, property.Region, property.TraceSwitch, property.PushReplyTime),
 	// Only clients and RocketMQ act on these.
-	rowsOf(Property, Client, message.PropertyOriginMessageID, message.PropertyReconsumeTime,
-		message.PropertyMaxReconsumeTimes, message.PropertyMinOffset, message.PropertyMaxOffset, message.PropertyBuyerID,
-		message.PropertyTransferFlag, message.PropertyCorrectionFlag, message.PropertyMQ2Flag, message.PropertyConsumeStartTime,
-		message.PropertyExtendUniqueInfo, message.PropertyInstanceID, message.PropertyReplyArriveTime, "PROPERTY_FORWARD_QUEUE_ID",
+	rowsOf(Property, Client, property.OriginMessageID, property.ReconsumeTime,
+		property.MaxReconsumeTimes, property.MinOffset, property.MaxOffset, property.BuyerID,
+		property.TransferFlag, property.CorrectionFlag, property.MQ2Flag, property.ConsumeStartTime,
+		property.ExtendUniqueInfo, property.InstanceID, property.ReplyArriveTime, "PROPERTY_FORWARD_QUEUE_ID",
 		"REDIRECT"),
 	// These name light queues. The broker checks the sender's rights on each.
 	rowsOf(Property, Client, message.PropertyMultiDispatch, message.PropertyLiteTopic),

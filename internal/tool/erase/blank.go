@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -107,7 +108,7 @@ func blankProperties(properties []byte, keep string, keepKeys bool) {
 			if !keepKeys {
 				fill(value, keep+" \x01")
 			}
-		case message.PropertyOrderKey, "TRACE_CONTEXT", message.PropertyBuyerID, message.PropertyCorrelationID, message.PropertyExtendUniqueInfo,
+		case message.PropertyOrderKey, "TRACE_CONTEXT", property.BuyerID, property.CorrelationID, property.ExtendUniqueInfo,
 			reserved.LastError:
 			fill(value, keep)
 		default:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -69,7 +70,7 @@ func (x *ids) read(properties []byte) {
 			} else if id != x.Own {
 				x.Batch = id
 			}
-		case message.PropertyOriginMessageID:
+		case property.OriginMessageID:
 			x.Origin = xxhash.Sum64(value)
 			// An offset id ends with the physical offset. The same digits of a unique id hold a time, which is far larger.
 			if at, err := strconv.ParseUint(string(value[max(0, len(value)-16):]), 16, 52); err == nil {

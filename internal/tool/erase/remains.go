@@ -11,6 +11,7 @@ import (
 	"golang.org/x/text/encoding/simplifiedchinese"
 
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -160,7 +161,7 @@ func (p *Plan) trackErased(old, fresh *piece) {
 		lost := func(before, after []byte) bool { return bytes.Count(before, t.text) > bytes.Count(after, t.text) }
 		t.erased = t.erased || lost(old.raw, fresh.raw) || lost(text, freshText) || t.isIn(tag)
 		t.names = t.names || t.isIn(fresh.rec.Topic)
-		for _, name := range [...]string{message.PropertyUniqueKey, message.PropertyRealTopic, message.PropertyRetryTopic, message.PropertyOriginMessageID} {
+		for _, name := range [...]string{message.PropertyUniqueKey, message.PropertyRealTopic, message.PropertyRetryTopic, property.OriginMessageID} {
 			t.names = t.names || t.isIn(message.Lookup(fresh.rec.Properties, name))
 		}
 	}

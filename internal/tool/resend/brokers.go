@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/internal/tool/pipeline"
 	"github.com/rocketstore/rocketstore/message"
@@ -41,7 +42,7 @@ func prepareForBrokers(m *message.Message) error {
 		return errors.New("brokers take only UTF-8 properties: use --in-place on the stopped store")
 	}
 	if isRetry(m.Topic) { // this goes into the request's header, and outranks a group's limit of 0 retries
-		return set(m, message.PropertyMaxReconsumeTimes, "1")
+		return set(m, property.MaxReconsumeTimes, "1")
 	}
 	return nil
 }

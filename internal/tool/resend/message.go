@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/message"
@@ -27,9 +28,9 @@ func WithoutWaits(p message.Properties) message.Properties {
 // withoutHistory also removes the traces of earlier deliveries. A retry has WAIT=false, which would spare the broker its flush.
 func withoutHistory(p message.Properties) message.Properties {
 	return without(WithoutWaits(p),
-		message.PropertyRetryTopic, message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes, message.PropertyOriginMessageID,
-		message.PropertyConsumeStartTime, message.PropertyMinOffset, message.PropertyMaxOffset, message.PropertyWait,
-		message.PropertyStartDeliverTime, message.PropertyInnerNum, message.PropertyInnerBase,
+		message.PropertyRetryTopic, property.ReconsumeTime, property.MaxReconsumeTimes, property.OriginMessageID,
+		property.ConsumeStartTime, property.MinOffset, property.MaxOffset, message.PropertyWait,
+		property.StartDeliverTime, message.PropertyInnerNum, message.PropertyInnerBase,
 		reserved.FirstPop, reserved.OriginGroup, reserved.Owner, reserved.Original, reserved.StandIn, reserved.LastError, reserved.Handle)
 }
 
@@ -89,7 +90,7 @@ func set(m *message.Message, name, value string) (err error) {
 
 // firstQueue returns the queue of a retry's or dead letter's original, if the log still has that.
 func (r *run) firstQueue(it *pending.Item) int32 {
-	_, at, err := message.ParseOffsetID(string(message.Lookup(it.Record.Properties, message.PropertyOriginMessageID)))
+	_, at, err := message.ParseOffsetID(string(message.Lookup(it.Record.Properties, property.OriginMessageID)))
 	if err == nil && at >= 0 && at < it.PhysicalOffset {
 		if first, ok, _ := r.dir.RecordAt(at, ignore); ok && string(first.Topic) == it.Topic && first.BodyCRC == it.Record.BodyCRC {
 			return first.QueueID

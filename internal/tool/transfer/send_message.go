@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/tool/resend"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
@@ -80,7 +81,7 @@ func MessageOf(r *Record) (m *message.Message, queue int32, why string) {
 		return m, queue, ofSystem
 	case !r.SysFlag.Queued():
 		return m, queue, ofPrepared
-	case m.Property(message.PropertyMessageType) == "reply":
+	case m.Property(property.MessageType) == "reply":
 		return m, queue, ofReply
 	case r.stillPacked:
 		return m, queue, ofBatch
@@ -91,7 +92,7 @@ func MessageOf(r *Record) (m *message.Message, queue int32, why string) {
 		set(message.PropertyUniqueKey, r.ID())
 	}
 	if strings.HasPrefix(m.Topic, names.RetryPrefix) {
-		set(message.PropertyReconsumeTime, strconv.Itoa(int(r.ReconsumeTimes)))
+		set(property.ReconsumeTime, strconv.Itoa(int(r.ReconsumeTimes)))
 	}
 	return m, queue, ""
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // Redrive makes retries of the dead letters of a group and topic, and returns how many it has stored. It does not wait for the disk.
@@ -74,8 +74,8 @@ func copyLetter(j *jobs.Joint, e *jobs.Edit, c backlog.Copy) error {
 		return err
 	}
 	m := &read.Message
-	sentBack := m.Property(message.PropertyOriginMessageID) != "" && m.Property(reserved.FirstPop) == ""
-	m.Properties = m.Properties.Delete(reserved.FirstPop).Delete(message.PropertyReconsumeTime).Delete(message.PropertyMaxReconsumeTimes)
+	sentBack := m.Property(property.OriginMessageID) != "" && m.Property(reserved.FirstPop) == ""
+	m.Properties = m.Properties.Delete(reserved.FirstPop).Delete(property.ReconsumeTime).Delete(property.MaxReconsumeTimes)
 	if !g.IsOpen() {
 		if sentBack || onlyPulls(g) {
 			return e.AddPulledCopy(read, 0)

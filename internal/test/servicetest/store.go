@@ -56,7 +56,7 @@ func New(t *testing.T) *Store {
 	require.NoError(t, err)
 	host := message.HostFrom(netip.MustParseAddrPort("127.0.0.1:10911"))
 	s := &Store{
-		Parts: recovery.Parts{FS: fsys, Log: log, Queues: queues, Derive: deriver}, Room: math.MaxInt,
+		Parts: recovery.Parts{FS: fsys, Log: log, Queues: queues, Derive: (*recovery.Deriver)(deriver)}, Room: math.MaxInt,
 		encoder:  &change.Encoder{Dialect: d, Host: host, Queues: queues, MaxRun: segment - commitlog.BlankSize, MaxBatch: 1 << 30},
 		progress: progress.New(d.Name, ""),
 	}
@@ -138,7 +138,7 @@ func (s *Store) dispatch(offset int64) error {
 	}
 	defer v.Release()
 	defer s.dispatched.Store(offset + int64(r.Size))
-	return s.Parts.Derive.Units(&r, func(p derive.Placement) error {
+	return (*derive.Deriver)(s.Parts.Derive).Units(&r, func(p derive.Placement) error {
 		return s.Parts.Queues.LookupBytes(p.Topic, p.QueueID).Append(p.QueueOffset, p.Unit)
 	})
 }
