@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/wire/ownaddr"
 )
 
 // hostName matches a DNS name. Its last label is not a number, so a mistyped IP address does not match.
@@ -24,7 +26,7 @@ func (o *Options) advertised() (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("advertised address %q (brokerIP1) is not an IP address or a host name", text)
 	case ip.IsUnspecified() && o.AdvertisedIP == "" && o.bindSetting == text: // RocketMQ's default, with its meaning
-		return machineAddress().String(), nil
+		return ownaddr.Preferred().String(), nil
 	case ip.IsUnspecified():
 		return "", fmt.Errorf("clients cannot connect to %s: set the address to advertise (brokerIP1)", text)
 	}
@@ -62,28 +64,6 @@ func resolve(ctx context.Context, host string) (netip.Addr, error) {
 	return ips[max(i, 0)].Unmap(), nil
 }
 
-// localAddresses returns the addresses of this machine, or none if the system does not list them.
-func localAddresses() (ips []netip.Addr) {
-	addrs, _ := net.InterfaceAddrs()
-	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			ips = append(ips, p.Addr())
-		}
-	}
-	return ips
-}
-
-// machineAddress returns the first address that other machines may reach, preferably IPv4, or else 127.0.0.1.
-func machineAddress() netip.Addr {
-	ips := slices.DeleteFunc(localAddresses(), func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() })
-	if len(ips) == 0 {
-		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	}
-	return ips[max(slices.IndexFunc(ips, netip.Addr.Is4), 0)]
-}
-
-func isLocal(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(localAddresses(), ip) }
-
 // warnUnreachable logs each advertised address that does not lead to the listener. A proxy may connect the two, so the
 // broker still starts. It does not listen more widely by itself.
 func (o *Options) warnUnreachable(bound, advertised netip.Addr) {
@@ -92,7 +72,7 @@ func (o *Options) warnUnreachable(bound, advertised netip.Addr) {
 			return
 		}
 		// An address of another machine may be a port mapping, but those do not reach the loopback interface.
-		if bound.IsLoopback() || isLocal(ip) {
+		if bound.IsLoopback() || ownaddr.IsLocal(ip) {
 			o.Logger.Warn("the broker does not listen on the address that it advertises: add --bind 0.0.0.0 or bindAddress=0.0.0.0",
 				name, ip.String(), "bindAddress", bound.String())
 		}

@@ -26,9 +26,6 @@ import (
 // ErrClosed is returned by Serve after Shutdown.
 var ErrClosed = errors.New("broker closed")
 
-// fallbackMemory is the assumed memory size in bytes if the real one is unknown.
-const fallbackMemory = 8 << 30
-
 // Broker serves a store to RocketMQ clients. Its methods may be called from many goroutines.
 type Broker struct {
 	opts          Options // set by New; use live for the options that change at run time

@@ -91,28 +91,19 @@ func (b *Broker) serveHA(l net.Listener) {
 	})
 	var refusals protect.Refusals
 	slots := make(chan struct{}, maxFollowers)
-	for {
-		conn, err := l.Accept()
-		switch {
-		case errors.Is(err, net.ErrClosed):
-			return
-		case err != nil:
-			b.opts.Logger.Warn("cannot accept a follower", "err", err)
-			time.Sleep(time.Second)
-		default:
-			b.tasks.Go(func() {
-				if err := b.admitFollower(conn, slots); err != nil && b.ctx.Err() == nil && !errors.Is(err, io.EOF) {
-					refusals.Log(b.opts.Logger, "HA", conn.RemoteAddr(), err)
-				}
-				_ = conn.Close()
-			})
-		}
-	}
+	protect.AcceptAll(b.ctx, l, b.opts.Logger, "cannot accept a follower", func(conn net.Conn) {
+		b.tasks.Go(func() {
+			if err := b.admitFollower(conn, slots); err != nil && b.ctx.Err() == nil && !errors.Is(err, io.EOF) {
+				refusals.Log(b.opts.Logger, "HA", conn.RemoteAddr(), err)
+			}
+			_ = conn.Close()
+		})
+	})
 }
 
 // admitFollower feeds a follower, or returns why it is refused. Only a caller with the right credentials takes a slot.
 func (b *Broker) admitFollower(conn net.Conn, slots chan struct{}) error {
-	if !b.allowsFollower(conn) {
+	if _, ok := protect.Allows(b.opts.HAAllowed, conn); !ok {
 		return errors.New("the follower is not in haAllowedAddresses")
 	}
 	if b.opts.haKeys != nil {
@@ -133,11 +124,6 @@ func (b *Broker) admitFollower(conn net.Conn, slots chan struct{}) error {
 	default:
 		return errors.New("too many connections")
 	}
-}
-
-func (b *Broker) allowsFollower(conn net.Conn) bool {
-	ip := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
-	return len(b.opts.HAAllowed) == 0 || slices.ContainsFunc(b.opts.HAAllowed, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
 func (b *Broker) feed(conn net.Conn) {

@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
@@ -34,7 +38,7 @@ func (h host) Identity() register.Identity {
 
 func (h host) TopicsChanged() { h.registrar.Changed() }
 
-func (h host) QueuesOf(ctx context.Context, topic string) (queues []meta.BrokerQueue, alone bool, err error) {
+func (h host) QueuesOf(ctx context.Context, topic string) (queues []network.Queue, alone bool, err error) {
 	brokers, err := h.registrar.QueuesOf(ctx, topic)
 	slices.SortFunc(brokers, func(x, y route.QueueData) int { return cmp.Compare(x.BrokerName, y.BrokerName) })
 	for _, d := range brokers {
@@ -80,4 +84,18 @@ func (h host) TimerCheckpoint() (c timerlog.Checkpoint, err error) {
 		err = nil
 	}
 	return c, err
+}
+
+// fallbackMemory is the assumed memory size in bytes if the real one is unknown.
+const fallbackMemory = 8 << 30
+
+// machineMemory returns the machine's memory size in bytes. Only Linux tells it.
+func machineMemory() int64 {
+	text, _ := os.ReadFile("/proc/meminfo") // a missing file has no number
+	_, total, _ := strings.Cut(string(text), "MemTotal:")
+	var kib int64
+	if _, err := fmt.Sscan(total, &kib); err != nil {
+		return fallbackMemory
+	}
+	return kib << 10
 }

@@ -111,5 +111,5 @@ func (o *Options) isOwnHost(ctx context.Context, host string) bool {
 	if bound, err := resolve(ctx, cmp.Or(o.BindAddress, o.AdvertisedIP, "0.0.0.0")); err == nil && !bound.IsUnspecified() {
 		return ip == bound
 	}
-	return isLocal(ip)
+	return ownaddr.IsLocal(ip)
 }

@@ -81,7 +81,8 @@ func TestClientsCreateTopicsAndGroupsOnlyUpToTheLimit(t *testing.T) {
 func TestAllThatClientsMayCreateFitsIntoARegistration(t *testing.T) {
 	size := func(count, length int, attributes map[string]string) int {
 		spec := meta.TopicSpec{Name: strings.Repeat("x", length), FilterType: "SINGLE_TAG", Attributes: attributes}
-		b, err := register.Encode(meta.Listing{Topics: slices.Repeat([]meta.TopicSpec{spec}, count/100)}, route.RegistrationForm{Version: remoting.Version})
+		all := register.RegistrationOf(meta.Listing{Topics: slices.Repeat([]meta.TopicSpec{spec}, count/100)})
+		b, err := all.Append(nil, route.RegistrationForm{Version: remoting.Version})
 		require.NoError(t, err)
 		return 100 * len(b)
 	}

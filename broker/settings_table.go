@@ -71,7 +71,8 @@ func identitySettings() []setting {
 		text("brokerClusterName", func(o *Options) *string { return &o.Cluster }),
 		text("brokerName", func(o *Options) *string { return &o.Name }),
 		properties.Number("brokerId", 0, maxInt64, func(o *Options) *int64 { return &o.ID }),
-		asksForHA(roleSetting()),
+		asksForHA(either("brokerRole", [2]string{"ASYNC_MASTER", "SYNC_MASTER"}, false, true,
+			`; instead of a slave, use --peers for failover or "storectl follow" for a copy`, func(o *Options) *bool { return &o.SyncMaster })),
 		text("brokerIP1", func(o *Options) *string { return &o.AdvertisedIP }),
 		text("brokerIP2", func(o *Options) *string { return &o.advertisedHA }),
 		{Name: "bindAddress", Get: func(o *Options) string { return o.BindAddress }, Set: func(o *Options, v string) error {
@@ -110,19 +111,22 @@ func decision(name string, on, off func(*Options) *bool) setting {
 	}}
 }
 
-// roleSetting returns brokerRole. SLAVE is not supported.
-func roleSetting() setting {
-	const async, sync = "ASYNC_MASTER", "SYNC_MASTER"
-	return setting{Name: "brokerRole", Get: func(o *Options) string {
-		if o.SyncMaster {
-			return sync
+// either returns a setting with two words, of which the second means that the field has the value on. A refusal ends with advice.
+func either[T comparable](name string, words [2]string, off, on T, advice string, field func(*Options) *T) setting {
+	return setting{Name: name, Get: func(o *Options) string {
+		if *field(o) == on {
+			return words[1]
 		}
-		return async
+		return words[0]
 	}, Set: func(o *Options, v string) error {
-		if v = strings.ToUpper(v); v != async && v != sync {
-			return fmt.Errorf(`allowed: %s, %s; instead of a slave, use --peers for failover or "storectl follow" for a copy`, async, sync)
+		switch strings.ToUpper(v) {
+		case words[0]:
+			*field(o) = off
+		case words[1]:
+			*field(o) = on
+		default:
+			return fmt.Errorf("allowed: %s, %s%s", words[0], words[1], advice)
 		}
-		o.SyncMaster = v == sync
 		return nil
 	}}
 }
@@ -190,17 +194,8 @@ func storeSettings() []setting {
 		properties.Number("maxHashSlotNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexSlots }),
 		properties.Number("maxIndexNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexEntries }),
 		properties.Bool("messageIndexEnable", true, func(o *Options) *bool { return &o.Store.NoIndex }),
-		{Name: "flushDiskType", Get: func(o *Options) string { return flushName(o.Store.Sync) }, Set: func(o *Options, v string) error {
-			switch strings.ToUpper(v) {
-			case flushName(rocketstore.SyncInterval):
-				o.Store.Sync = rocketstore.SyncInterval
-			case flushName(rocketstore.SyncGroup):
-				o.Store.Sync = rocketstore.SyncGroup
-			default:
-				return errors.New("allowed: ASYNC_FLUSH, SYNC_FLUSH")
-			}
-			return nil
-		}},
+		either("flushDiskType", [2]string{"ASYNC_FLUSH", "SYNC_FLUSH"}, rocketstore.SyncInterval, rocketstore.SyncGroup, "",
+			func(o *Options) *rocketstore.SyncPolicy { return &o.Store.Sync }),
 		properties.Time("flushIntervalCommitLog", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.FlushEvery }),
 		properties.Time("syncFlushTimeout", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.SyncTimeout }),
 		properties.Live(properties.Number("maxMessageSize", 1, maxInt32, func(o *Options) *int32 { return &o.Store.MaxMessageSize })),
@@ -257,20 +252,8 @@ func timerSettings() []setting {
 
 // assignmentSettings returns the settings for consumers that pop, or ask the broker for their queues.
 func assignmentSettings() []setting {
-	const pull, pop = "PULL", "POP"
 	return []setting{
-		properties.Live(setting{Name: "defaultMessageRequestMode", Get: func(o *Options) string {
-			if o.tuning.DefaultMode.Pop {
-				return pop
-			}
-			return pull
-		}, Set: func(o *Options, v string) error {
-			if v = strings.ToUpper(v); v != pull && v != pop {
-				return fmt.Errorf("allowed: %s, %s", pull, pop)
-			}
-			o.tuning.DefaultMode.Pop = v == pop
-			return nil
-		}}),
+		properties.Live(either("defaultMessageRequestMode", [2]string{"PULL", "POP"}, false, true, "", func(o *Options) *bool { return &o.tuning.DefaultMode.Pop })),
 		properties.Live(properties.Number("defaultPopShareQueueNum", -1, maxInt32, func(o *Options) *int32 { return &o.tuning.DefaultMode.Share })),
 		properties.Live(properties.Bool("initPopOffsetByCheckMsgInMem", true, func(o *Options) *bool { return &o.tuning.PopFromEnd })),
 		properties.Live(properties.Bool("priorityOrderAsc", true, func(o *Options) *bool { return &o.tuning.Priority.ZeroFirst })),
@@ -329,13 +312,6 @@ func directories(name string, field func(*Options) *[]string, unset func(*Option
 		*field(o) = dirs
 		return nil
 	}}
-}
-
-func flushName(p rocketstore.SyncPolicy) string {
-	if p == rocketstore.SyncGroup {
-		return "SYNC_FLUSH"
-	}
-	return "ASYNC_FLUSH"
 }
 
 // percent returns a setting for a ratio, written as 1 to 100 or, as in Java's -D options, as a fraction such as 0.85.

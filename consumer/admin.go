@@ -14,19 +14,15 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// serve handles the administrative requests that brokers forward to a consumer.
-func (c *Consumer) serve(ctx context.Context, req *remoting.Command) *remoting.Command {
+// Serve handles the administrative requests that brokers forward to a consumer.
+func (c member) Serve(ctx context.Context, req *remoting.Command) *remoting.Command {
 	switch req.Code {
 	case remoting.ResetConsumerOffset:
 		return c.serveReset(ctx, req)
 	case remoting.GetConsumerStatus:
-		resp := req.Reply(remoting.Success)
-		resp.Body = c.appendStatus(nil, req.Fields.Get("topic"))
-		return resp
+		return req.ReplyWith(c.appendStatus(nil, req.Fields.Get("topic")))
 	case remoting.GetConsumerRunningInfo:
-		resp := req.Reply(remoting.Success)
-		resp.Body = c.appendRunningInfo(nil)
-		return resp
+		return req.ReplyWith(c.appendRunningInfo(nil))
 	case remoting.ConsumeMessageDirectly:
 		return c.serveDirectly(req)
 	}
@@ -60,16 +56,10 @@ func (c *Consumer) appendStatus(b []byte, topic string) []byte {
 	table := fastjson.OpenObject(append(b, `{"consumerTable":{},"messageQueueTable":`...))
 	for _, p := range c.Progress() {
 		if topic == "" || p.Queue.Topic == topic {
-			table.B = strconv.AppendInt(queueKey(&table, p.Queue), p.Committed, 10)
+			table.B = strconv.AppendInt(route.QueueKey(&table, p.Queue), p.Committed, 10)
 		}
 	}
 	return append(table.Close(), '}')
-}
-
-// queueKey begins a member of an object whose keys are queues, and returns the text.
-func queueKey(o *fastjson.Object, q Queue) []byte {
-	o.Comma()
-	return append(route.AppendQueue(o.B, q), ':')
 }
 
 // appendRunningInfo appends the body of a running-info response.
@@ -78,7 +68,7 @@ func (c *Consumer) appendRunningInfo(b []byte) []byte {
 		`"lastPullTimestamp":0,"locked":%t,"transactionMsgCount":0,"tryUnlockTimes":0}`
 	table := fastjson.OpenObject(append(b, `{"mqTable":`...))
 	for _, p := range c.Progress() {
-		table.B = fmt.Appendf(queueKey(&table, p.Queue), state, p.Committed, p.Cached, c.locksQueues())
+		table.B = fmt.Appendf(route.QueueKey(&table, p.Queue), state, p.Committed, p.Cached, c.locksQueues())
 	}
 	o := fastjson.OpenObject(append(table.Close(), `,"properties":`...))
 	o.Text("PROP_CLIENT_VERSION", "V4_9_7")

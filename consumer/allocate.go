@@ -110,13 +110,6 @@ type NearbyRoom struct {
 	ClientRoom func(id string) string
 }
 
-func (n NearbyRoom) within() Strategy {
-	if n.Within == nil {
-		return Average{}
-	}
-	return n.Within
-}
-
 // Allocate implements [Strategy].
 func (n NearbyRoom) Allocate(group, self string, queues []Queue, clients []string) (share []Queue) {
 	if !slices.Contains(clients, self) {
@@ -135,12 +128,12 @@ func (n NearbyRoom) Allocate(group, self string, queues []Queue, clients []strin
 		room := n.ClientRoom(c)
 		clientsIn[room] = append(clientsIn[room], c)
 	}
-	own := n.ClientRoom(self)
-	share = n.within().Allocate(group, self, queuesIn[own], clientsIn[own])
+	own, within := n.ClientRoom(self), cmp.Or[Strategy](n.Within, Average{})
+	share = within.Allocate(group, self, queuesIn[own], clientsIn[own])
 	slices.SortFunc(rooms, route.CompareText)
 	for _, room := range rooms {
 		if len(clientsIn[room]) == 0 {
-			share = append(share, n.within().Allocate(group, self, queuesIn[room], clients)...)
+			share = append(share, within.Allocate(group, self, queuesIn[room], clients)...)
 		}
 	}
 	return share

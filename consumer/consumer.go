@@ -203,12 +203,7 @@ func (c *Consumer) Subscribe(ctx context.Context, topic, expression string) erro
 	if before := c.subs[s.Topic]; before != nil {
 		s.Version = max(s.Version, before.Version+1)
 	}
-	c.subs[s.Topic] = s
-	for q, p := range c.queues {
-		if q.Topic == s.Topic {
-			p.sub.Store(s)
-		}
-	}
+	c.setSubscription(s)
 	c.mu.Unlock()
 	c.sendHeartbeat(ctx)
 	c.rebalanceSoon()
@@ -243,6 +238,12 @@ func (c *Consumer) held() []*queueState {
 	return slices.Collect(maps.Values(c.queues))
 }
 
+func (c *Consumer) heldByQueue() map[Queue]*queueState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.queues)
+}
+
 func (c *Consumer) countQueues() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -251,9 +252,7 @@ func (c *Consumer) countQueues() int {
 
 // Queues returns this member's current queues, sorted.
 func (c *Consumer) Queues() []Queue {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return route.SortQueues(slices.Collect(maps.Keys(c.queues)))
+	return route.SortQueues(slices.Collect(maps.Keys(c.heldByQueue())))
 }
 
 // reportError logs a background error and queues it for Messages, unless that queue is full.

@@ -90,10 +90,7 @@ func (p *queueState) trackLock(asked time.Time, got bool) bool {
 
 // renewLocks renews all locks. If a broker does not respond, its locks keep their previous expiry.
 func (c *Consumer) renewLocks() {
-	held := map[Queue]*queueState{}
-	for _, p := range c.held() {
-		held[p.queue] = p
-	}
+	held := c.heldByQueue()
 	c.lockQueues(c.ctx, slices.Collect(maps.Keys(held)), func(q Queue, asked time.Time, got bool) {
 		if !held[q].trackLock(asked, got) {
 			c.opts.Logger.Warn("lock lost", "queue", q.String())
@@ -164,10 +161,8 @@ func appendLocks(b []byte, group, client string, queues []Queue) []byte {
 // readLocked decodes the response to a lock request.
 func readLocked(body []byte) (queues []Queue, err error) {
 	r := fastjson.NewReader(string(body))
-	r.Object(func(key string) {
-		if key == "lockOKMQSet" {
-			r.Array(func() { queues = append(queues, route.ReadQueue(r)) })
-		}
+	r.Member("lockOKMQSet", func() {
+		r.Array(func() { queues = append(queues, route.ReadQueue(r)) })
 	})
 	return queues, r.End()
 }

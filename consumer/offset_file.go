@@ -47,11 +47,9 @@ func newLocalOffsets(dir, clientID, group string) (*localOffsets, error) {
 	return &localOffsets{filepath.Join(dir, clientID, group)}, nil
 }
 
-// load reads the offset file, or the backup if the file is missing, empty or damaged. A new consumer has neither.
-func (l *localOffsets) load() (map[Queue]int64, error) { return l.loadOr("") }
-
-// loadOr is like load, but finally falls back to the file other, if it exists.
-func (l *localOffsets) loadOr(other string) (map[Queue]int64, error) {
+// load reads the offset file, or the backup if the file is missing, empty or damaged, or finally the file other, if it exists.
+// A new consumer has none of them.
+func (l *localOffsets) load(other string) (map[Queue]int64, error) {
 	var errs []error
 	for _, name := range []string{filepath.Join(l.dir, localOffsetsFile), filepath.Join(l.dir, localOffsetsBackup), other} {
 		offsets, err := l.read(name)

@@ -49,7 +49,7 @@ func claimSlot(base *localOffsets, log *slog.Logger) (*slot, map[Queue]int64, er
 	all, err := waitForLock(base.dir)
 	if err != nil {
 		log.Warn("no lock for broadcast offsets; a second consumer of the group on this machine would share them", "folder", base.dir, "err", err)
-		offsets, err := base.load()
+		offsets, err := base.load("")
 		return &slot{localOffsets: base}, offsets, err
 	}
 	defer func() { _ = all.Close() }() // nothing was written
@@ -143,7 +143,7 @@ func lowestOffsets(free []*slot, dir string) (map[Queue]int64, error) {
 		if free[0].used.Sub(p.used) > sameStop {
 			break
 		}
-		offsets, err := p.loadOr(filepath.Join(dir, sharedFile))
+		offsets, err := p.load(filepath.Join(dir, sharedFile))
 		if err != nil {
 			return nil, err
 		}

@@ -18,13 +18,6 @@ import (
 	"github.com/rocketstore/rocketstore/network"
 )
 
-// Bits of a pull's system flag.
-const (
-	pullCommits   = 1 // the request carries a commit offset
-	pullMayWait   = 2 // the broker may wait for new messages
-	pullSubscribe = 4 // the request carries the expression
-)
-
 // These timings follow the Java client.
 const (
 	pullSuspend     = 15 * time.Second // the broker holds a pull that finds nothing
@@ -61,7 +54,7 @@ func (c *Consumer) pullLoop(p *queueState) {
 	for !p.dropped() {
 		if room, full := p.full(c.limits, c.countQueues()); full {
 			c.counters.flowWaits.Add(1)
-			waitFor(p.ctx, room, pullFull)
+			wait.Until(p.ctx, room, pullFull)
 			continue
 		}
 		if c.locksQueues() && !p.isLocked() {
@@ -74,17 +67,6 @@ func (c *Consumer) pullLoop(p *queueState) {
 		if c.growsPulls() {
 			p.awaitHalf(c.limits)
 		}
-	}
-}
-
-// waitFor waits for an event, a timeout or the end of ctx.
-func waitFor(ctx context.Context, event <-chan struct{}, most time.Duration) {
-	timer := time.NewTimer(most)
-	defer timer.Stop()
-	select {
-	case <-event:
-	case <-timer.C:
-	case <-ctx.Done():
 	}
 }
 
@@ -170,15 +152,15 @@ func (c *Consumer) pullCount(p *queueState) int {
 }
 
 func (c *Consumer) pullRequest(p *queueState, sub *client.Subscription, offset int64, slave bool) *remoting.Command {
-	flags, commit, version := int64(pullMayWait), int64(0), int64(0)
+	flags, commit, version := int64(remoting.PullMayWait), int64(0), int64(0)
 	if c.active {
-		flags |= pullSubscribe
+		flags |= remoting.PullSubscribe
 	} else {
 		version = c.version(sub.Topic)
 		if at := p.at.Load(); !c.opts.Broadcast && !c.opts.Orderly && at > 0 { // saveLoop says why not if orderly
 			commit = at
 			if !slave { // slaves store no offsets
-				flags |= pullCommits
+				flags |= remoting.PullCommits
 			}
 		}
 	}
@@ -313,7 +295,7 @@ func (c *Consumer) correctOffset(p *queueState, epoch, offset, next int64) {
 		if empty || left <= 0 || p.dropped() {
 			break
 		}
-		waitFor(p.ctx, room, left)
+		wait.Until(p.ctx, room, left)
 	}
 	if p.dropped() || !p.resetIn(epoch, next) {
 		return

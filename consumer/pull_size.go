@@ -1,5 +1,7 @@
 package consumer
 
+import "github.com/rocketstore/rocketstore/internal/sys/wait"
+
 // maxGrownPull is the most messages that a pull grows to.
 const maxGrownPull = 1024
 
@@ -45,5 +47,5 @@ func (p *queueState) awaitHalf(l limits) {
 	}
 	drained := nextWake(&p.drained)
 	p.mu.Unlock()
-	waitFor(p.ctx, drained, pullFull)
+	wait.Until(p.ctx, drained, pullFull)
 }

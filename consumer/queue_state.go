@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -114,7 +115,7 @@ func (p *queueState) addPulled(epoch, next int64, list []*message.Received) (num
 	}
 	if len(list) > 0 {
 		wake(&p.arrived)
-		signal(p.pulled)
+		wait.Signal(p.pulled)
 	}
 	if p.count == 0 {
 		p.commit(next) // the skipped messages were filtered out
@@ -175,14 +176,6 @@ func (p *queueState) pause(paused bool) {
 		p.abort()
 	}
 	wake(&p.room)
-}
-
-// signal leaves a token in c, unless one is there.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // wake notifies the waiters on c. The caller holds mu.
@@ -341,20 +334,6 @@ func (p *queueState) span() int64 {
 		return 0
 	}
 	return p.last - p.entries[p.front].m.QueueOffset
-}
-
-// position returns the offset of the next pull.
-func (p *queueState) position() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.next
-}
-
-// cached returns the count and body size of the unfinished messages.
-func (p *queueState) cached() (count int, bytes int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.count, p.bytes
 }
 
 // peek returns up to n consecutive unfinished messages from the head, and the number of the first. If there are none, it

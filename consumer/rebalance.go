@@ -7,28 +7,22 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
-	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // member implements client.Consumer without adding exported methods to Consumer.
-type member struct{ c *Consumer }
+type member struct{ *Consumer }
 
 // Heartbeat implements client.Consumer.
-func (m member) Heartbeat() client.ConsumerData {
-	c := m.c
+func (c member) Heartbeat() client.ConsumerData {
 	return client.ConsumerData{
 		Group: c.group, Passive: !c.active, Broadcast: c.opts.Broadcast, From: c.opts.From.wire(), Subscriptions: c.subscriptions(),
 	}
 }
 
 // MembersChanged implements client.Consumer.
-func (m member) MembersChanged() { m.c.rebalanceSoon() }
-
-// Serve implements client.Consumer.
-func (m member) Serve(ctx context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
-	return m.c.serve(ctx, req)
-}
+func (c member) MembersChanged() { c.rebalanceSoon() }
 
 // subscriptions returns the current subscriptions, sorted by topic. They are immutable.
 func (c *Consumer) subscriptions() (list []*client.Subscription) {
@@ -63,26 +57,19 @@ func (c *Consumer) version(topic string) int64 {
 }
 
 // rebalanceSoon wakes the rebalance loop.
-func (c *Consumer) rebalanceSoon() { signal(c.kick) }
+func (c *Consumer) rebalanceSoon() { wait.Signal(c.kick) }
 
 // rebalanceRetry is the pause after an incomplete rebalance.
 const rebalanceRetry = time.Second
 
 // rebalanceLoop rebalances at startup, on request and periodically.
 func (c *Consumer) rebalanceLoop() {
-	timer := time.NewTimer(c.opts.RebalanceEvery)
-	defer timer.Stop()
 	for c.ctx.Err() == nil {
 		next := c.opts.RebalanceEvery
 		if !c.rebalance(c.ctx) {
 			next = min(next, max(c.net.RetryPause(rebalanceRetry), rebalanceRetry/4))
 		}
-		timer.Reset(next)
-		select {
-		case <-timer.C:
-		case <-c.kick:
-		case <-c.ctx.Done():
-		}
+		wait.Until(c.ctx, c.kick, next)
 	}
 }
 
@@ -257,12 +244,7 @@ func (c *Consumer) releaseQueue(ctx context.Context, p *queueState) {
 	}
 	done := make(chan struct{})
 	c.work.Go(func() { c.releaseOrdered(ctx, p, done) })
-	timer := time.NewTimer(unlockWait)
-	defer timer.Stop()
-	select {
-	case <-done:
-	case <-timer.C:
-	}
+	wait.Until(ctx, done, unlockWait)
 }
 
 // releaseOrdered waits for a released queue's listener, stores the offset and unlocks the queue.
@@ -309,11 +291,16 @@ func (c *Consumer) bumpVersions(subs []*client.Subscription) {
 		}
 		n := *s
 		n.Version = max(now, s.Version+1)
-		c.subs[s.Topic] = &n
-		for q, p := range c.queues {
-			if q.Topic == s.Topic {
-				p.sub.Store(&n)
-			}
+		c.setSubscription(&n)
+	}
+}
+
+// setSubscription replaces a topic's subscription, also in its queues. The caller holds mu.
+func (c *Consumer) setSubscription(s *client.Subscription) {
+	c.subs[s.Topic] = s
+	for q, p := range c.queues {
+		if q.Topic == s.Topic {
+			p.sub.Store(s)
 		}
 	}
 }

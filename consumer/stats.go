@@ -48,11 +48,11 @@ func (c *Consumer) Stats() Stats {
 		Listening: time.Duration(f.listened.Load()), Rebalances: f.rebalances.Load(),
 	}
 	for _, p := range c.held() {
-		count, bytes := p.cached()
+		progress, bytes := p.progress()
 		s.Queues++
-		s.Cached += count
+		s.Cached += progress.Cached
 		s.CachedBytes += bytes
-		s.Lag += p.progress().Lag()
+		s.Lag += progress.Lag()
 	}
 	return s
 }
@@ -70,11 +70,11 @@ type Progress struct {
 // Lag returns the number of known unconsumed messages.
 func (p Progress) Lag() int64 { return max(0, p.Max-max(p.Committed, p.Min)) }
 
-func (p *queueState) progress() Progress {
-	count, _ := p.cached()
-	return Progress{
-		Queue: p.queue, Committed: p.at.Load(), Next: p.position(), Min: p.minOffset.Load(), Max: p.maxOffset.Load(), Cached: count,
-	}
+// progress also returns the body size of the unfinished messages.
+func (p *queueState) progress() (_ Progress, cachedBytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return Progress{Queue: p.queue, Committed: p.at.Load(), Next: p.next, Min: p.minOffset.Load(), Max: p.maxOffset.Load(), Cached: p.count}, p.bytes
 }
 
 // Progress returns the progress of this member's current queues, sorted.
@@ -82,7 +82,7 @@ func (c *Consumer) Progress() []Progress {
 	list := c.held()
 	progress := make([]Progress, len(list))
 	for i, p := range list {
-		progress[i] = p.progress()
+		progress[i], _ = p.progress()
 	}
 	slices.SortFunc(progress, func(a, b Progress) int { return route.CompareQueues(a.Queue, b.Queue) })
 	return progress
@@ -96,10 +96,7 @@ func (c *Consumer) TopicProgress(ctx context.Context, topic string) ([]Progress,
 	if err != nil {
 		return nil, err
 	}
-	held := map[Queue]*queueState{}
-	for _, p := range c.held() {
-		held[p.queue] = p
-	}
+	held := c.heldByQueue()
 	list := make([]Progress, 0, len(r.Read))
 	for _, q := range route.SortQueues(slices.Clone(r.Read)) {
 		p, err := c.fetchProgress(ctx, q, held[q])
@@ -115,7 +112,7 @@ func (c *Consumer) TopicProgress(ctx context.Context, topic string) ([]Progress,
 func (c *Consumer) fetchProgress(ctx context.Context, q Queue, held *queueState) (p Progress, err error) {
 	p.Queue = q
 	if held != nil {
-		p = held.progress()
+		p, _ = held.progress()
 	} else if p.Committed, _, err = c.initialOffset(ctx, q); err != nil {
 		return p, err
 	} else {

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -41,7 +42,7 @@ func (t *turns) add(p *queueState, r run) {
 	if !p.inRing {
 		p.inRing, t.ring = true, append(t.ring, p)
 	}
-	signal(t.ready)
+	wait.Signal(t.ready)
 }
 
 // begin starts a turn, and claims its first batch. The caller has received a token from ready. The queue is nil if nothing waits.
@@ -60,7 +61,7 @@ func (t *turns) begin(size int, now time.Duration) (*queueState, run) {
 			continue
 		}
 		if len(t.ring) > 0 {
-			signal(t.ready)
+			wait.Signal(t.ready)
 		}
 		return p, r
 	}

@@ -13,48 +13,36 @@ import (
 )
 
 // operation answers one kind of request. An error is answered with SystemError and its text.
-type operation func(s *Server, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error)
+type operation struct {
+	run      func(s *Server, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error)
+	required []string // the header fields that answer checks before run
+}
 
-// operationOf returns the operation for a request code, or nil.
-func operationOf(code int32) operation {
-	switch code {
-	case remoting.RegisterBroker:
-		return (*Server).registerBroker
-	case remoting.UnregisterBroker:
-		return (*Server).unregisterBroker
-	case remoting.BrokerHeartbeat:
-		return (*Server).brokerHeartbeat
-	case remoting.QueryDataVersion:
-		return (*Server).queryDataVersion
-	case remoting.GetRouteByTopic:
-		return (*Server).getRoute
-	case remoting.GetClusterInfo:
-		return (*Server).getCluster
-	case remoting.GetBrokerMemberGroup:
-		return (*Server).getMemberGroup
-	case remoting.GetAllTopics, remoting.GetTopicsByCluster, remoting.GetSystemTopics, remoting.GetUnitTopics,
-		remoting.GetUnitSubTopics, remoting.GetUnitSubNotUnitTopics:
-		return (*Server).listTopics
-	case remoting.RegisterTopic:
-		return (*Server).registerTopic
-	case remoting.DeleteTopicInNameServer:
-		return (*Server).deleteTopic
-	case remoting.WipeWritePermission, remoting.AddWritePermission:
-		return (*Server).setWritePermission
-	case remoting.PutKVConfig:
-		return (*Server).putKV
-	case remoting.GetKVConfig:
-		return (*Server).getKV
-	case remoting.DeleteKVConfig:
-		return (*Server).deleteKV
-	case remoting.GetKVList:
-		return (*Server).listKV
-	case remoting.UpdateNameServerConfig:
-		return (*Server).updateConfig
-	case remoting.GetNameServerConfig:
-		return (*Server).getConfig
-	}
-	return nil
+// operations lists the requests that a name server answers, by code.
+var operations = map[int32]operation{
+	remoting.RegisterBroker:          {run: (*Server).registerBroker},
+	remoting.UnregisterBroker:        {run: (*Server).unregisterBroker},
+	remoting.BrokerHeartbeat:         {run: (*Server).brokerHeartbeat, required: []string{"brokerAddr"}},
+	remoting.QueryDataVersion:        {run: (*Server).queryDataVersion},
+	remoting.GetRouteByTopic:         {run: (*Server).getRoute, required: []string{"topic"}},
+	remoting.GetClusterInfo:          {run: (*Server).getCluster},
+	remoting.GetBrokerMemberGroup:    {run: (*Server).getMemberGroup, required: []string{"clusterName", "brokerName"}},
+	remoting.GetAllTopics:            {run: (*Server).listTopics},
+	remoting.GetTopicsByCluster:      {run: (*Server).listTopics, required: []string{"cluster"}},
+	remoting.GetSystemTopics:         {run: (*Server).listTopics},
+	remoting.GetUnitTopics:           {run: (*Server).listTopics},
+	remoting.GetUnitSubTopics:        {run: (*Server).listTopics},
+	remoting.GetUnitSubNotUnitTopics: {run: (*Server).listTopics},
+	remoting.RegisterTopic:           {run: (*Server).registerTopic},
+	remoting.DeleteTopicInNameServer: {run: (*Server).deleteTopic, required: []string{"topic"}},
+	remoting.WipeWritePermission:     {run: (*Server).setWritePermission, required: []string{"brokerName"}},
+	remoting.AddWritePermission:      {run: (*Server).setWritePermission, required: []string{"brokerName"}},
+	remoting.PutKVConfig:             {run: (*Server).putKV},
+	remoting.GetKVConfig:             {run: (*Server).getKV, required: []string{"namespace", "key"}},
+	remoting.DeleteKVConfig:          {run: (*Server).deleteKV, required: []string{"namespace", "key"}},
+	remoting.GetKVList:               {run: (*Server).listKV, required: []string{"namespace"}},
+	remoting.UpdateNameServerConfig:  {run: (*Server).updateConfig},
+	remoting.GetNameServerConfig:     {run: (*Server).getConfig},
 }
 
 // handle answers one request, and logs a refusal. A lookup that finds nothing is not refused.
@@ -67,12 +55,17 @@ func (s *Server) handle(_ context.Context, c *remoting.Conn, req *remoting.Comma
 }
 
 func (s *Server) answer(c *remoting.Conn, req *remoting.Command) *remoting.Command {
-	op := operationOf(req.Code)
-	s.figures.requests.Add(req.Code, op != nil)
-	if op == nil {
+	op, known := operations[req.Code]
+	s.figures.requests.Add(req.Code, known)
+	if !known {
 		return remoting.NotSupported(req)
 	}
-	resp, err := op(s, c, req)
+	f := req.Fields.Reader()
+	f.Require(op.required...)
+	if err := f.Err(); err != nil {
+		return req.Refuse(remoting.SystemError, "%v", err)
+	}
+	resp, err := op.run(s, c, req)
 	if err != nil {
 		return req.Refuse(remoting.SystemError, "%v", err)
 	}
@@ -182,11 +175,7 @@ func (s *Server) unregisterBroker(_ *remoting.Conn, req *remoting.Command) (*rem
 
 // brokerHeartbeat records that a broker is alive. The request is oneway.
 func (s *Server) brokerHeartbeat(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	addr := f.Text("brokerAddr")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
+	addr := req.Fields.Get("brokerAddr")
 	s.tables.refresh(s.opts.now(), addr, c)
 	return req.Reply(remoting.Success), nil
 }
@@ -217,11 +206,7 @@ func formOf(req *remoting.Command) route.Form {
 
 // getRoute returns the brokers and queues of a topic.
 func (s *Server) getRoute(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	topic := f.Text("topic")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
+	topic := req.Fields.Get("topic")
 	if !s.settled() {
 		return req.Refuse(remoting.SystemError, "name server not ready"), nil
 	}
@@ -234,32 +219,22 @@ func (s *Server) getRoute(_ *remoting.Conn, req *remoting.Command) (*remoting.Co
 	if s.current().orderMessages {
 		r.OrderConf, _ = s.kv.get(orderNamespace, topic)
 	}
-	resp := req.Reply(remoting.Success)
-	resp.Body = r.AppendJSON(nil, formOf(req))
-	return resp, nil
+	return req.ReplyWith(r.AppendJSON(nil, formOf(req))), nil
 }
 
 // getCluster returns all clusters and their brokers.
 func (s *Server) getCluster(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	resp := req.Reply(remoting.Success)
-	resp.Body = s.tables.cluster().AppendJSON(nil, formOf(req))
-	return resp, nil
+	return req.ReplyWith(s.tables.cluster().AppendJSON(nil, formOf(req))), nil
 }
 
 // getMemberGroup returns the brokers that share a name.
 func (s *Server) getMemberGroup(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	cluster, name := f.Text("clusterName"), f.Text("brokerName")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
+	cluster, name := req.Fields.Get("clusterName"), req.Fields.Get("brokerName")
 	d := s.tables.broker(cluster, name)
 	if d == nil {
 		d = &route.BrokerData{Cluster: words.ShortValue(cluster), BrokerName: words.ShortValue(name)}
 	}
-	resp := req.Reply(remoting.Success)
-	resp.Body = route.AppendMemberGroup(nil, d, formOf(req))
-	return resp, nil
+	return req.ReplyWith(route.AppendMemberGroup(nil, d, formOf(req))), nil
 }
 
 // Bits of a topic's system flag.
@@ -275,11 +250,7 @@ func (s *Server) listTopics(_ *remoting.Conn, req *remoting.Command) (*remoting.
 	case remoting.GetAllTopics:
 		l.Topics = s.tables.topicsWhere(func(route.QueueData) bool { return true })
 	case remoting.GetTopicsByCluster:
-		f := req.Fields.Reader()
-		cluster := f.Text("cluster")
-		if err := f.Err(); err != nil {
-			return nil, err
-		}
+		cluster := req.Fields.Get("cluster")
 		l.Topics = s.tables.topicsOf(cluster)
 	case remoting.GetSystemTopics:
 		l = s.tables.systemTopics()
@@ -290,9 +261,7 @@ func (s *Server) listTopics(_ *remoting.Conn, req *remoting.Command) (*remoting.
 	case remoting.GetUnitSubNotUnitTopics:
 		l.Topics = s.tables.topicsWhere(func(q route.QueueData) bool { return q.SysFlag&(flagUnit|flagUnitSub) == flagUnitSub })
 	}
-	resp := req.Reply(remoting.Success)
-	resp.Body = l.AppendJSON(nil)
-	return resp, nil
+	return req.ReplyWith(l.AppendJSON(nil)), nil
 }
 
 // registerTopic adds the queues of a topic to the routes.
@@ -319,11 +288,7 @@ func (s *Server) registerTopic(_ *remoting.Conn, req *remoting.Command) (*remoti
 
 // deleteTopic removes a topic from the routes.
 func (s *Server) deleteTopic(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	topic, cluster := f.Text("topic"), req.Fields.Get("clusterName")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
+	topic, cluster := req.Fields.Get("topic"), req.Fields.Get("clusterName")
 	s.tables.deleteTopic(topic, cluster)
 	s.audit(c, "topic deleted", "topic", topic, "cluster", cluster)
 	return req.Reply(remoting.Success), nil
@@ -331,11 +296,7 @@ func (s *Server) deleteTopic(c *remoting.Conn, req *remoting.Command) (*remoting
 
 // setWritePermission takes the write permission from all queues of a broker, or gives it back.
 func (s *Server) setWritePermission(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	name := f.Text("brokerName")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
+	name := req.Fields.Get("brokerName")
 	field, change := "wipeTopicCount", func(perm int32) int32 { return perm &^ route.PermWrite }
 	if req.Code == remoting.AddWritePermission {
 		field, change = "addTopicCount", func(int32) int32 { return route.PermRead | route.PermWrite }

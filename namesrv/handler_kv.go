@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/internal/wire/settings"
 )
 
 // millis returns a time in milliseconds. A negative time, or one longer than a day, counts as missing.
@@ -46,11 +47,7 @@ func (s *Server) putKV(c *remoting.Conn, req *remoting.Command) (*remoting.Comma
 
 // getKV returns a value. A 3.1 client asks for its own address in PROJECT_CONFIG at its start.
 func (s *Server) getKV(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	namespace, key := f.Text("namespace"), f.Text("key")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
+	namespace, key := req.Fields.Get("namespace"), req.Fields.Get("key")
 	value, ok := s.kv.get(namespace, key)
 	if !ok {
 		return req.Refuse(remoting.QueryNotFound, "No config item, Namespace: %s Key: %s", namespace, key), nil
@@ -60,11 +57,7 @@ func (s *Server) getKV(_ *remoting.Conn, req *remoting.Command) (*remoting.Comma
 
 // deleteKV removes a value.
 func (s *Server) deleteKV(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	namespace, key := f.Text("namespace"), f.Text("key")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
+	namespace, key := req.Fields.Get("namespace"), req.Fields.Get("key")
 	if err := s.kv.delete(namespace, key); err != nil {
 		return nil, err
 	}
@@ -74,25 +67,20 @@ func (s *Server) deleteKV(c *remoting.Conn, req *remoting.Command) (*remoting.Co
 
 // listKV returns the keys and values of a namespace.
 func (s *Server) listKV(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	namespace := f.Text("namespace")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
+	namespace := req.Fields.Get("namespace")
 	table := s.kv.list(namespace)
 	if len(table) == 0 {
 		return req.Refuse(remoting.QueryNotFound, "No config item, Namespace: %s", namespace), nil
 	}
-	resp := req.Reply(remoting.Success)
-	resp.Body = route.AppendTable(nil, table)
-	return resp, nil
+	return req.ReplyWith(route.AppendTable(nil, table)), nil
 }
 
 // updateConfig changes the server's settings. It accepts all properties or none.
 func (s *Server) updateConfig(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	changed, err := s.live.liveChange(string(req.Body))
+	changed := s.live
+	err := settings.Change(settings.NameServer(), &changed, supportedSettings(), string(req.Body))
 	if errors.Is(err, properties.ErrNotLive) {
 		return req.Refuse(remoting.NoPermission, "%v", err), nil
 	}
@@ -114,7 +102,5 @@ func (s *Server) updateConfig(c *remoting.Conn, req *remoting.Command) (*remotin
 // getConfig returns the server's settings.
 func (s *Server) getConfig(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	current := s.current()
-	resp := req.Reply(remoting.Success)
-	resp.Body = []byte(current.properties())
-	return resp, nil
+	return req.ReplyWith([]byte(current.properties())), nil
 }

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // orderNamespace has "broker:queues;…" for each topic that is ordered over all brokers.
@@ -44,10 +44,7 @@ func openKV(path string, log *slog.Logger) (*kvStore, error) {
 func (kv *kvStore) parse(content []byte) error {
 	table := map[string]map[string]string{}
 	r := fastjson.NewFileReader(content)
-	r.Object(func(key string) {
-		if key != "configTable" {
-			return
-		}
+	r.Member("configTable", func() {
 		r.Object(func(namespace string) {
 			m := map[string]string{}
 			r.Object(func(k string) { m[strings.Clone(k)] = r.Clone() })
@@ -63,21 +60,10 @@ func (kv *kvStore) parse(content []byte) error {
 
 // appendKV is the inverse of parse. It writes compact JSON, as Java does.
 func appendKV(b []byte, table map[string]map[string]string) []byte {
-	b = append(b, `{"configTable":{`...)
-	for i, namespace := range slices.Sorted(maps.Keys(table)) {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = append(fastjson.AppendKey(b, namespace), '{')
-		for j, k := range slices.Sorted(maps.Keys(table[namespace])) {
-			if j > 0 {
-				b = append(b, ',')
-			}
-			b = fastjson.AppendString(fastjson.AppendKey(b, k), table[namespace][k])
-		}
-		b = append(b, '}')
-	}
-	return append(b, '}', '}')
+	appendValues := func(b []byte, m map[string]string) []byte { return route.AppendMap(b, m, fastjson.AppendString) }
+	o := fastjson.OpenObject(b)
+	o.B = route.AppendMap(o.Key("configTable"), table, appendValues)
+	return o.Close()
 }
 
 func (kv *kvStore) get(namespace, key string) (value string, ok bool) {

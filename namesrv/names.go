@@ -40,10 +40,8 @@ func checkAddr(kind, s string) error {
 		return err
 	}
 	colon := strings.LastIndexByte(s, ':')
-	if colon <= 0 {
-		return fmt.Errorf("%w: %s %q is not host:port", errName, kind, s)
-	}
-	if _, err := strconv.ParseUint(s[colon+1:], 10, 16); err != nil || strings.ContainsAny(s, " ,;\"") {
+	_, err := strconv.ParseUint(s[colon+1:], 10, 16)
+	if colon <= 0 || err != nil || strings.ContainsAny(s, " ,;\"") {
 		return fmt.Errorf("%w: %s %q is not host:port", errName, kind, s)
 	}
 	return nil

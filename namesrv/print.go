@@ -6,8 +6,6 @@ import (
 	"slices"
 )
 
-const levelDebug = slog.LevelDebug
-
 // print writes the rows of each table to the log at debug level, sorted.
 func (t *tables) print(log *slog.Logger) {
 	t.mu.RLock()

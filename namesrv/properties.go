@@ -67,10 +67,3 @@ func (o *Options) Address() (string, error) {
 	d, err := o.withDefaults()
 	return net.JoinHostPort(d.BindAddress, strconv.Itoa(d.Port)), err
 }
-
-// liveChange returns a running server's options with the changes of text. If one property is wrong, none is applied.
-func (o *Options) liveChange(text string) (Options, error) {
-	changed := *o
-	err := settings.Change(settings.NameServer(), &changed, supportedSettings(), text)
-	return changed, err
-}

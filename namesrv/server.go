@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -143,7 +144,7 @@ func (s *Server) connectionLost(c *remoting.Conn) {
 // print writes the tables to the log.
 func (s *Server) print() {
 	log := s.opts.Logger
-	if !log.Enabled(s.ctx, levelDebug) {
+	if !log.Enabled(s.ctx, slog.LevelDebug) {
 		return
 	}
 	s.tables.print(log)
@@ -152,8 +153,5 @@ func (s *Server) print() {
 
 // settled reports whether the tables had time to fill, if waitForService requires it.
 func (s *Server) settled() bool {
-	s.mu.Lock()
-	wait := s.live.waitForService
-	s.mu.Unlock()
-	return !wait || s.opts.now().Sub(time.Unix(0, s.began.Load())) >= s.opts.waitTime
+	return !s.current().waitForService || s.opts.now().Sub(time.Unix(0, s.began.Load())) >= s.opts.waitTime
 }

@@ -1,6 +1,7 @@
 package namesrv
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -243,11 +244,7 @@ func (t *tables) expired(now time.Time, timeout time.Duration) (gone []identity,
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.rivals, func(_ seat, last time.Time) bool { return now.Sub(last) > rivalsRemembered })
 	gone = t.dropIf(func(b *liveBroker) bool {
-		limit := timeout
-		if b.timeout > 0 {
-			limit = b.timeout
-		}
-		over := now.Sub(b.updated) > limit
+		over := now.Sub(b.updated) > cmp.Or(b.timeout, timeout)
 		if over && b.conn != nil {
 			conns = append(conns, b.conn)
 		}
@@ -303,16 +300,13 @@ func (t *tables) unlist(topic, name string) {
 	}
 }
 
-// refresh counts as a report of a known broker. It returns false if the broker is unknown.
-func (t *tables) refresh(now time.Time, addr string, conn *remoting.Conn) bool {
+// refresh counts as a report of a known broker.
+func (t *tables) refresh(now time.Time, addr string, conn *remoting.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b := t.live[addr]
-	if b == nil {
-		return false
+	if b := t.live[addr]; b != nil {
+		b.updated, b.conn = now, conn
 	}
-	b.updated, b.conn = now, conn
-	return true
 }
 
 // compare reports whether a broker should register, because its data version differs from the stored one, and returns the

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -54,7 +55,7 @@ type Producer struct {
 	rounds    rounds
 	latencies *latencies // nil: not used
 	hung      hung
-	old       oldBrokers
+	old       sync.Map // the addresses of 3.1 brokers, which accept only long field names
 	permits   permits
 	watches   watches
 	callbacks pool
@@ -158,10 +159,7 @@ func (p *Producer) leave() { p.subtract(&p.sends, 1) }
 // subtract lowers a counter and wakes Shutdown when the counter reaches 0.
 func (p *Producer) subtract(count *atomic.Int64, n int64) {
 	if count.Add(-n) == 0 && p.state.Load() == stopped {
-		select {
-		case p.drained <- struct{}{}:
-		default:
-		}
+		wait.Signal(p.drained)
 	}
 }
 

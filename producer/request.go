@@ -2,13 +2,9 @@ package producer
 
 import (
 	"strconv"
-	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
-
-// oldBrokers holds the addresses of 3.1 brokers, which accept only long field names.
-type oldBrokers struct{ table sync.Map }
 
 // short reports whether requests to a broker use one-letter field names.
 func (p *Producer) short(addr string) bool {
@@ -18,7 +14,7 @@ func (p *Producer) short(addr string) bool {
 	if v := p.client.Version(addr); v > 0 && v < remoting.Version326 {
 		return false
 	}
-	_, old := p.old.table.Load(addr)
+	_, old := p.old.Load(addr)
 	return !old
 }
 
@@ -32,7 +28,7 @@ func (s *send) fallBack(addr string) bool {
 	if !s.short || s.prepared.batch {
 		return false
 	}
-	s.p.old.table.Store(addr, true)
+	s.p.old.Store(addr, true)
 	return true
 }
 

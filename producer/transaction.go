@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,9 +76,7 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *message.Message, ar
 	if err != nil && !errors.Is(err, ErrUnconfirmed) {
 		return TransactionResult{}, err
 	}
-	if t.TransactionID == "" {
-		t.TransactionID = t.MessageID
-	}
+	t.TransactionID = cmp.Or(t.TransactionID, t.MessageID)
 	if err != nil {
 		t.State = Rollback
 		err = fmt.Errorf("%w; the transaction is rolled back, and its local part has not run", err)
@@ -151,9 +150,7 @@ func (p member) CheckTransaction(addr string, req *remoting.Command, m *message.
 }
 
 func (p *Producer) answerCheck(addr string, req *remoting.Command, m *message.Received) {
-	if p.client.Namespace() != "" {
-		m.Topic = p.client.Namespace().Unwrap(m.Topic)
-	}
+	m.Topic = p.client.Namespace().Unwrap(m.Topic)
 	state, err := p.callListener(func() (TransactionState, error) {
 		if p.opts.Listener == nil {
 			return Unknown, ErrNoListener

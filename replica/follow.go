@@ -118,7 +118,7 @@ func (f *follower) receive(ctx context.Context) error {
 				return err
 			}
 			f.matched.Store(f.log.offset)
-			signal(f.grown)
+			wait.Signal(f.grown)
 		}
 	}
 }
@@ -175,12 +175,5 @@ func (f *follower) sendReports(ctx context.Context) error {
 		if matched >= 0 && f.onSynced != nil {
 			f.onSynced(matched)
 		}
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -106,7 +106,7 @@ func (l *link) trackSynced(offset int64) {
 	default:
 		l.tracker.setState(Following)
 	}
-	signal(l.progressed)
+	wait.Signal(l.progressed)
 }
 
 // watchMaster polls the bounds of the master's log. A Java master sends only heartbeats once it has deleted the next segment.

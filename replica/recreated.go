@@ -5,6 +5,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -54,11 +55,5 @@ func (m *master) lacksQueue(ctx context.Context, q names.Queue) (bool, error) {
 
 // queueEnd returns the queue offset after the last message of the master's queue.
 func (m *master) queueEnd(ctx context.Context, q names.Queue) (int64, error) {
-	resp, err := m.call(ctx, remoting.GetMaxOffset, remoting.String("topic", q.Topic), remoting.Int("queueId", int64(q.ID)))
-	if err != nil {
-		return 0, err
-	}
-	f := resp.Fields.Reader()
-	end := f.Int64("offset")
-	return end, f.Err()
+	return client.OffsetOf(m.call(ctx, remoting.GetMaxOffset, remoting.String("topic", q.Topic), remoting.Int("queueId", int64(q.ID))))
 }

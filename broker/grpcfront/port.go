@@ -82,14 +82,7 @@ func (p *port) Close() {
 }
 
 func (p *port) accept() {
-	for p.ctx.Err() == nil {
-		if c, err := p.listener.Accept(); err == nil {
-			p.admit(c, p.opts.Relay != nil)
-		} else if p.ctx.Err() == nil {
-			p.opts.Logger.Warn("cannot accept a gRPC connection", "err", err)
-			wait.For(p.ctx, time.Second)
-		}
-	}
+	protect.AcceptAll(p.ctx, p.listener, p.opts.Logger, "cannot accept a gRPC connection", func(c net.Conn) { p.admit(c, p.opts.Relay != nil) })
 }
 
 // admit starts the work on a connection. At the limit, the oldest stranger makes room.

@@ -26,7 +26,7 @@ type server struct {
 
 func startServer(ctx context.Context, b *plug.Broker, addr net.Addr, log *slog.Logger) *server {
 	s := &server{
-		service: messaging.New(ctx, &messaging.Options{Core: b.Core, Logger: log, Routing: b.Routing, Limits: b.Limits}),
+		service: messaging.New(ctx, b, log),
 		grpc:    grpc.NewServer(messaging.ServerOptions()...),
 		conns:   &handOver{addr: addr, next: make(chan net.Conn), closed: make(chan struct{})},
 	}

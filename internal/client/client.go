@@ -1,11 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -34,7 +34,7 @@ type Consumer interface {
 	// MembersChanged is called when the group's members, topics or queues change. It must not block.
 	MembersChanged()
 	// Serve handles administrative requests: offset reset, status, running info and direct consumption.
-	Serve(ctx context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command
+	Serve(ctx context.Context, req *remoting.Command) *remoting.Command
 }
 
 // Client is one client instance. Its methods may be called from many goroutines.
@@ -60,9 +60,7 @@ type Client struct {
 	mu         sync.RWMutex
 	producers  map[string]Producer
 	consumers  map[string]Consumer
-	versions   map[string]int32         // from heartbeat responses, by broker address; 0 if the broker reports none
-	followers  map[string]bool          // from heartbeat responses, by broker address
-	keepIDs    map[string]bool          // from heartbeat responses, by broker address; see remoting.FieldKeepsIDs
+	met        map[string]greeting      // by broker address
 	handshakes map[string]chan struct{} // by broker address; closed when the first heartbeat finishes
 }
 
@@ -75,10 +73,11 @@ func New(o *network.ClientOptions) (*Client, error) {
 	c := &Client{
 		opts: opts, id: idOf(&opts), ids: convention.NewIDGenerator(opts.IP), beat: make(chan struct{}, 1),
 		refreshNow: make(chan struct{}, 1),
-		producers:  map[string]Producer{}, consumers: map[string]Consumer{}, versions: map[string]int32{},
-		handshakes: map[string]chan struct{}{}, followers: map[string]bool{}, keepIDs: map[string]bool{},
+		producers:  map[string]Producer{}, consumers: map[string]Consumer{}, met: map[string]greeting{},
+		handshakes: map[string]chan struct{}{},
 	}
-	c.routes.init()
+	c.routes.flights = map[string]*flight{}
+	c.routes.brokers.Store(&map[string]map[int64]string{})
 	c.rpc, err = remoting.NewClient(&remoting.ClientOptions{
 		Dial: opts.Dial, TLS: opts.TLS, Handler: c.handle, Credentials: opts.Credentials, OnClose: c.connectionLost,
 		ConnectTimeout: opts.ConnectTimeout, MaxAsync: opts.MaxAsync, MaxOneway: opts.MaxOneway, Idle: opts.Idle,
@@ -98,7 +97,7 @@ func (c *Client) start() {
 		c.work.Go(c.refreshLoop)
 		c.work.Go(c.heartbeatLoop)
 		if c.opts.AddressServer != "" {
-			c.work.Go(func() { c.names.followAddressServer(c.ctx, http.DefaultClient) })
+			c.work.Go(func() { c.names.followAddressServer(c.ctx) })
 		}
 	})
 }
@@ -210,12 +209,9 @@ func (c *Client) handle(ctx context.Context, conn *remoting.Conn, req *remoting.
 	case remoting.PushReplyMessage:
 		return c.deliverReply(ctx, conn, req)
 	case remoting.ResetConsumerOffset, remoting.GetConsumerStatus, remoting.GetConsumerRunningInfo, remoting.ConsumeMessageDirectly:
-		group := req.Fields.Get("group")
-		if group == "" {
-			group = req.Fields.Get("consumerGroup")
-		}
+		group := cmp.Or(req.Fields.Get("group"), req.Fields.Get("consumerGroup"))
 		if k := c.consumer(group); k != nil {
-			return k.Serve(ctx, conn, req)
+			return k.Serve(ctx, req)
 		}
 		return req.Refuse(remoting.SystemError, "the consumer group [%s] is not in client %s", group, c.id)
 	}

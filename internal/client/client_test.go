@@ -84,7 +84,7 @@ func (m *member) Heartbeat() client.ConsumerData { return m.data }
 
 func (m *member) MembersChanged() { m.changes.Add(1) }
 
-func (m *member) Serve(_ context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
+func (m *member) Serve(_ context.Context, req *remoting.Command) *remoting.Command {
 	return req.Reply(remoting.Success, remoting.String("served", m.data.Group))
 }
 

@@ -57,19 +57,12 @@ func (c *Client) TrackRole(addr string, resp *remoting.Command) (follower bool) 
 // trackHeartbeat records a broker's version and role. A member closes its connections when its role changes. The caller
 // holds mu.
 func (c *Client) trackHeartbeat(addr string, resp *remoting.Command) {
-	c.versions[addr], c.keepIDs[addr] = resp.Version, resp.Fields.Get(remoting.FieldKeepsIDs) != ""
-	delete(c.followers, addr)
-	if remoting.FromFollower(resp) {
-		c.followers[addr] = true
-	}
+	c.met[addr] = greeting{resp.Version, remoting.FromFollower(resp), resp.Fields.Get(remoting.FieldKeepsIDs) != ""}
 }
 
 // isFollower reports whether the open connection to addr leads to a follower.
 func (c *Client) isFollower(addr string) bool {
-	c.mu.RLock()
-	follower := c.followers[addr]
-	c.mu.RUnlock()
-	return follower && c.rpc.Connected(addr)
+	return c.greetingOf(addr).follower && c.rpc.Connected(addr)
 }
 
 // hasNewMaster reports whether a route gives the role of master to a broker that was known as a slave.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/network"
@@ -29,4 +30,10 @@ func success(addr string, req, resp *remoting.Command) error {
 		return nil
 	}
 	return &network.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
+}
+
+// HasCode reports whether err is a broker's refusal with one of the codes.
+func HasCode(err error, codes ...int32) bool {
+	refusal, ok := errors.AsType[*network.BrokerError](err)
+	return ok && slices.Contains(codes, refusal.Code)
 }

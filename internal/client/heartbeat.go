@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
@@ -43,12 +44,7 @@ func (c *Client) groups() members {
 }
 
 // kickHeartbeat wakes the heartbeat loop.
-func (c *Client) kickHeartbeat() {
-	select {
-	case c.beat <- struct{}{}:
-	default:
-	}
-}
+func (c *Client) kickHeartbeat() { wait.Signal(c.beat) }
 
 func (c *Client) heartbeatLoop() {
 	remoting.Every(c.ctx, time.Second, c.opts.HeartbeatEvery, c.beat, func() { c.Heartbeat(c.ctx) })
@@ -117,20 +113,25 @@ func (c *Client) heartbeatAddrs(slaves bool) []string {
 	return slices.Compact(addrs)
 }
 
-// Version returns the version ordinal from a broker's last heartbeat response, or 0 if it is unknown.
-func (c *Client) Version(addr string) int32 {
+// greeting is what a broker has said about itself in its last response to a heartbeat.
+type greeting struct {
+	version  int32 // 0 if the broker reports none
+	follower bool
+	keepsIDs bool // see remoting.FieldKeepsIDs
+}
+
+func (c *Client) greetingOf(addr string) greeting {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.versions[addr]
+	return c.met[addr]
 }
+
+// Version returns the version ordinal from a broker's last heartbeat response, or 0 if it is unknown.
+func (c *Client) Version(addr string) int32 { return c.greetingOf(addr).version }
 
 // IsOurs reports whether a broker is ours, apart from the first two releases. It checks a batch as it checks single messages,
 // and says when a refused message may be stored.
-func (c *Client) IsOurs(addr string) bool {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.keepIDs[addr]
-}
+func (c *Client) IsOurs(addr string) bool { return c.greetingOf(addr).keepsIDs }
 
 // TakesSpread reports whether a broker may get batches for many queues.
 func (c *Client) TakesSpread(addr string) bool { return c.rpc.TakesSpread(addr) }
@@ -141,9 +142,7 @@ func (c *Client) TakesSpread(addr string) bool { return c.rpc.TakesSpread(addr) 
 // Our first two releases give all messages of a batch one unique id, if they serve a store of 5.x. They are known by a
 // transactionId, which RocketMQ 4.9 does not send.
 func (c *Client) TakesBatches(addr string, sent *remoting.Command) bool {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	v := c.versions[addr]
+	v := c.Version(addr)
 	if v >= remoting.Version500 {
 		return true
 	}
@@ -154,7 +153,7 @@ func (c *Client) TakesBatches(addr string, sent *remoting.Command) bool {
 func (c *Client) Met(addr string) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	_, met := c.versions[addr]
+	_, met := c.met[addr]
 	return met
 }
 
@@ -193,8 +192,8 @@ func (c *Client) firstHeartbeat(addr string, patience time.Duration, done chan s
 	case err == nil:
 		c.trackHeartbeat(addr, resp)
 	case errors.Is(err, remoting.ErrTimeout):
-		if _, met := c.versions[addr]; !met {
-			c.versions[addr] = 0
+		if _, met := c.met[addr]; !met {
+			c.met[addr] = greeting{}
 		}
 	}
 	delete(c.handshakes, addr)
@@ -205,10 +204,8 @@ func (c *Client) firstHeartbeat(addr string, patience time.Duration, done chan s
 // route refresh, because the broker may return at another address.
 func (c *Client) connectionLost(addr string, _ *remoting.Conn) {
 	c.mu.Lock()
-	_, broker := c.versions[addr]
-	delete(c.versions, addr)
-	delete(c.followers, addr)
-	delete(c.keepIDs, addr)
+	_, broker := c.met[addr]
+	delete(c.met, addr)
 	c.mu.Unlock()
 	if broker && c.ctx.Err() == nil {
 		c.lostAt.Store(time.Now().UnixNano())

@@ -71,7 +71,7 @@ func (n *nameServers) route(ctx context.Context, topic string) (*remoting.Comman
 	errs := []error{ErrNoNameServer}
 	servers := n.order()
 	if len(servers) == 0 { // the address server has not been read yet
-		errs = append(errs, n.fetchList(ctx, http.DefaultClient))
+		errs = append(errs, n.fetchList(ctx))
 		servers = n.order()
 	}
 	var unknown *remoting.Command
@@ -125,15 +125,15 @@ const (
 )
 
 // followAddressServer periodically reloads the list from the address server.
-func (n *nameServers) followAddressServer(ctx context.Context, web *http.Client) {
+func (n *nameServers) followAddressServer(ctx context.Context) {
 	remoting.Every(n.client.ctx, 0, addressEvery, nil, func() {
-		if err := n.fetchList(ctx, web); err != nil && ctx.Err() == nil {
+		if err := n.fetchList(ctx); err != nil && ctx.Err() == nil {
 			n.client.opts.Logger.Warn("cannot fetch the name server list", "url", n.client.opts.AddressServer, "err", err)
 		}
 	})
 }
 
-func (n *nameServers) fetchList(ctx context.Context, web *http.Client) error {
+func (n *nameServers) fetchList(ctx context.Context) error {
 	if n.client.opts.AddressServer == "" {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (n *nameServers) fetchList(ctx context.Context, web *http.Client) error {
 	if err != nil {
 		return err
 	}
-	resp, err := web.Do(req)
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err
 	}

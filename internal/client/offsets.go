@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -26,7 +25,8 @@ func queueRequest(code int32, q network.Queue, fields ...remoting.Field) *remoti
 		remoting.String("bname", q.BrokerName))...)
 }
 
-func offsetOf(resp *remoting.Command, err error) (int64, error) {
+// OffsetOf returns the offset in the response of a call, or the call's error.
+func OffsetOf(resp *remoting.Command, err error) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
@@ -52,10 +52,8 @@ func (c *Client) Members(ctx context.Context, topic, group string) ([]string, er
 	}
 	var ids []string
 	j := fastjson.NewReader(string(resp.Body))
-	j.Object(func(key string) {
-		if key == "consumerIdList" {
-			j.Array(func() { ids = append(ids, j.Clone()) })
-		}
+	j.Member("consumerIdList", func() {
+		j.Array(func() { ids = append(ids, j.Clone()) })
 	})
 	slices.Sort(ids)
 	return slices.Compact(ids), j.End()
@@ -63,8 +61,8 @@ func (c *Client) Members(ctx context.Context, topic, group string) ([]string, er
 
 // Offset returns the group's stored offset for a queue. Only [ErrNoOffset] means that there is none.
 func (c *Client) Offset(ctx context.Context, q network.Queue, group string) (int64, error) {
-	offset, err := offsetOf(c.callMaster(ctx, q, queueRequest(remoting.QueryConsumerOffset, q, remoting.String("consumerGroup", group))))
-	if e, ok := errors.AsType[*network.BrokerError](err); ok && e.Code == remoting.QueryNotFound {
+	offset, err := OffsetOf(c.callMaster(ctx, q, queueRequest(remoting.QueryConsumerOffset, q, remoting.String("consumerGroup", group))))
+	if HasCode(err, remoting.QueryNotFound) {
 		return 0, fmt.Errorf("%w: group %s, queue %v", ErrNoOffset, group, q)
 	}
 	return offset, err
@@ -86,18 +84,18 @@ func (c *Client) CommitOffset(ctx context.Context, q network.Queue, group string
 
 // MaxOffset returns the offset that the queue's next message will have.
 func (c *Client) MaxOffset(ctx context.Context, q network.Queue) (int64, error) {
-	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMaxOffset, q)))
+	return OffsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMaxOffset, q)))
 }
 
 // MinOffset returns the offset of the queue's first message.
 func (c *Client) MinOffset(ctx context.Context, q network.Queue) (int64, error) {
-	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMinOffset, q)))
+	return OffsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMinOffset, q)))
 }
 
 // OffsetAt returns the broker's offset for ms (Unix milliseconds). A 5.x broker finds the first message stored at or
 // after that time. Older brokers find the nearest message.
 func (c *Client) OffsetAt(ctx context.Context, q network.Queue, ms int64) (int64, error) {
-	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.SearchOffsetByTimestamp, q, remoting.Int("timestamp", ms))))
+	return OffsetOf(c.callMaster(ctx, q, queueRequest(remoting.SearchOffsetByTimestamp, q, remoting.Int("timestamp", ms))))
 }
 
 // OffsetSince returns the offset of the first message stored at or after ms, or the queue's end. It pulls one message
@@ -107,16 +105,12 @@ func (c *Client) OffsetSince(ctx context.Context, q network.Queue, group string,
 	if err != nil {
 		return 0, err
 	}
-	const carriesExpression = 4 // the pull neither commits nor waits
-	resp, err := c.callMaster(ctx, q, queueRequest(remoting.PullMessage, q,
+	resp, err := c.callMaster(ctx, q, queueRequest(remoting.PullMessage, q, // it neither commits nor waits
 		remoting.String("consumerGroup", group), remoting.Int("queueOffset", offset), remoting.Int("maxMsgNums", 1),
-		remoting.Int("sysFlag", carriesExpression), remoting.String("subscription", "*"), remoting.String("expressionType", "TAG"),
+		remoting.Int("sysFlag", remoting.PullSubscribe), remoting.String("subscription", "*"), remoting.String("expressionType", "TAG"),
 		remoting.Int("subVersion", 0), remoting.Int("commitOffset", 0), remoting.Int("suspendTimeoutMillis", 0)))
-	if e, ok := errors.AsType[*network.BrokerError](err); ok {
-		switch e.Code {
-		case remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved:
-			return offset, nil
-		}
+	if HasCode(err, remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved) {
+		return offset, nil
 	}
 	if err != nil {
 		return 0, err

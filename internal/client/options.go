@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/wire/ownaddr"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/network"
 )
@@ -51,7 +51,7 @@ func withDefaults(o *network.ClientOptions) (network.ClientOptions, error) {
 	d.MaxBody = cmp.Or(d.MaxBody, 64<<20)
 	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
 	if !d.IP.IsValid() {
-		d.IP = localIP()
+		d.IP = ownaddr.Preferred() // only for ids; nothing binds to it
 	}
 	if d.InstanceName = cmp.Or(d.InstanceName, DefaultInstance); d.InstanceName == DefaultInstance && !d.KeepInstanceName {
 		d.InstanceName = strconv.Itoa(os.Getpid()) + "#" + strconv.FormatInt(time.Now().UnixNano(), 10)
@@ -69,33 +69,6 @@ func idOf(o *network.ClientOptions) string {
 		id += "@" + o.Unit
 	}
 	return id
-}
-
-// localIP returns the address to use in ids. Nothing binds to it.
-func localIP() netip.Addr {
-	fallback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		return fallback
-	}
-	var six netip.Addr
-	for _, a := range addrs {
-		p, err := netip.ParsePrefix(a.String())
-		if err != nil {
-			continue
-		}
-		switch ip := p.Addr().Unmap(); {
-		case ip.IsLoopback() || ip.IsLinkLocalUnicast():
-		case ip.Is4():
-			return ip
-		case !six.IsValid():
-			six = ip
-		}
-	}
-	if six.IsValid() {
-		return six
-	}
-	return fallback
 }
 
 // CheckGroup validates the name of a producer or consumer group. placeholder is the Java client's name for an unnamed group.

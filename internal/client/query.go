@@ -9,7 +9,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/network"
 )
 
 // Query searches all brokers of a topic for messages with a key or unique id. Each broker returns at most limit messages
@@ -46,7 +45,7 @@ func (c *Client) Query(ctx context.Context, topic, key string, limit int, begin,
 // queryOne queries one broker. An empty result is not an error.
 func (c *Client) queryOne(ctx context.Context, addr string, req *remoting.Command) (list []*message.Received, err error) {
 	resp, err := c.Do(ctx, addr, req)
-	if e, ok := errors.AsType[*network.BrokerError](err); ok && (e.Code == remoting.QueryNotFound || e.Code == remoting.NoMessage) {
+	if HasCode(err, remoting.QueryNotFound, remoting.NoMessage) {
 		return nil, nil
 	}
 	if err != nil {

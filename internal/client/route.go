@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
@@ -109,11 +110,6 @@ type flight struct {
 	done  chan struct{}
 	route *Route
 	err   error
-}
-
-func (t *routes) init() {
-	t.flights = map[string]*flight{}
-	t.brokers.Store(&map[string]map[int64]string{})
 }
 
 func (t *routes) get(topic string) *Route {
@@ -269,12 +265,7 @@ func (c *Client) refreshLoop() {
 }
 
 // refreshSoon wakes the refresh loop.
-func (c *Client) refreshSoon() {
-	select {
-	case c.refreshNow <- struct{}{}:
-	default:
-	}
-}
+func (c *Client) refreshSoon() { wait.Signal(c.refreshNow) }
 
 // commonTopic exists on every broker, even without automatic topic creation, so its route lists all brokers.
 const commonTopic = names.SelfTestTopic

@@ -106,12 +106,7 @@ func (m *Member) scrubCompaction() {
 	}
 }
 
-func (m *Member) signalDamage() {
-	select {
-	case m.peerRepairs.damaged <- struct{}{}:
-	default:
-	}
-}
+func (m *Member) signalDamage() { wait.Signal(m.peerRepairs.damaged) }
 
 // repairCompaction asks the other members for the damaged records of the compaction logs.
 func (m *Member) repairCompaction() {

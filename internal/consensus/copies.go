@@ -30,10 +30,7 @@ type copies struct {
 // findCopies asks who has the log. A member that has not reached the physical offset need may still get there.
 func (m *Member) findCopies(peers []string, need int64) *copies {
 	if servers := m.servers(); len(servers) > 0 { // without addresses that are admitted, but have never joined
-		peers = nil
-		for _, s := range servers {
-			peers = append(peers, hostPort(s.Address))
-		}
+		peers = hostPorts(servers)
 	}
 	p, answers := &copies{Member: m}, m.survey(m.ctx, peers)
 	if leader, ok := m.leaderAmong(slices.Collect(maps.Values(answers))); ok && !answers[m.opts.Self].Role.takesEntries() { // its own list may be old

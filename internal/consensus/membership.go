@@ -91,8 +91,8 @@ func (t *Term) reconcile(caughtUp uint64) error {
 	return notLeader(errors.Join(errs...))
 }
 
-func (t *Term) voters() []raft.Server {
-	return slices.DeleteFunc(slices.Clone(t.member.servers()), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+func (m *Member) voters() []raft.Server {
+	return slices.DeleteFunc(slices.Clone(m.servers()), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
 // working reports whether a member answered last time, takes entries and would vote.
@@ -125,7 +125,7 @@ func (t *Term) changeMembers(req request) error {
 func (t *Term) remove(addr string, peers []string) error {
 	m := t.member
 	t.poll(m.ctx)
-	rest := slices.DeleteFunc(t.voters(), func(s raft.Server) bool { return hostPort(s.Address) == addr })
+	rest := slices.DeleteFunc(t.member.voters(), func(s raft.Server) bool { return hostPort(s.Address) == addr })
 	total := len(rest)
 	if n := len(slices.DeleteFunc(rest, func(s raft.Server) bool { return !t.working(s) })); 2*n <= total {
 		return fmt.Errorf("without %s, %d of %d voters would work, which is no majority: first add a member or remove a dead one", addr, n, total)
@@ -158,7 +158,7 @@ func (t *Term) transferByReports(addr string) error {
 	}
 	var best raft.Server
 	var applied uint64
-	for _, s := range t.voters() {
+	for _, s := range t.member.voters() {
 		at := hostPort(s.Address)
 		wanted := addr == "" || at == addr
 		if at == m.opts.Self || !wanted {

@@ -65,9 +65,7 @@ func (r replicator) SaveTable(t config.Table) error {
 	if len(text) > maxTable {
 		return fmt.Errorf("%s was not changed: %w: %d bytes, the limit in a group is %d", t.File(), config.ErrTooLarge, len(text), maxTable)
 	}
-	r.member.mu.Lock()
-	agreed := r.member.state.Tables[t.File()]
-	r.member.mu.Unlock()
+	agreed := r.member.Table(t.File())
 	if t := r.member.term.Load(); bytes.Equal(text, agreed) && t != nil && !t.proposer.failed.Load() {
 		return nil
 	}

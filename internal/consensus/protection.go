@@ -127,10 +127,7 @@ func (m *Member) memberAddrs() []string {
 	if addrs == nil {
 		addrs = slices.Clone(m.opts.Peers)
 	}
-	for _, s := range m.servers() {
-		addrs = append(addrs, hostPort(s.Address))
-	}
-	return addrs
+	return append(addrs, hostPorts(m.servers())...)
 }
 
 // findUnprotected returns the members that are silent or show no credentials.

@@ -104,8 +104,7 @@ func (m *Member) watchLag() {
 	var trail leaderTrail
 	for pause := m.tick(); wait.For(m.ctx, pause); {
 		pause = m.tick()
-		leader, _ := m.raft.Load().LeaderWithID()
-		if addr := hostPort(leader); addr != "" {
+		if addr := m.leaderAddr(); addr != "" {
 			if s := m.survey(m.ctx, []string{addr})[addr]; s.Role == Leader {
 				m.health.target.Store(trail.add(&s, time.Now(), m.patience()))
 				pause = m.patience() / 4

@@ -82,7 +82,7 @@ func (t *Term) affords(c *assembly.Change) bool {
 
 // checkRoom refuses records while every majority would include a member that is short of disk.
 func (t *Term) checkRoom(reports map[string]Status) {
-	voters, roomy := t.voters(), 0
+	voters, roomy := t.member.voters(), 0
 	var short []string
 	for _, v := range voters {
 		if s, ok := reports[hostPort(v.Address)]; s.Short {

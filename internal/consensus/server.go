@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
-	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/ownaddr"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/replica"
@@ -36,18 +33,9 @@ func (m *Member) listen(ctx context.Context) (net.Listener, error) {
 
 // accept serves the member's port until the listener is closed.
 func (m *Member) accept(l net.Listener) {
-	for {
-		conn, err := l.Accept()
-		switch {
-		case errors.Is(err, net.ErrClosed):
-			return
-		case err != nil:
-			m.opts.Logger.Warn("cannot accept a connection of the group", "err", err)
-			wait.For(m.ctx, time.Second)
-		default:
-			m.tasks.Go(func() { m.serve(m.own(conn)) })
-		}
-	}
+	protect.AcceptAll(m.ctx, l, m.opts.Logger, "cannot accept a connection of the group", func(conn net.Conn) {
+		m.tasks.Go(func() { m.serve(m.own(conn)) })
+	})
 }
 
 func (m *Member) serve(raw net.Conn) {
@@ -120,8 +108,8 @@ func (m *Member) logRefusal(conn net.Conn, err error) {
 }
 
 func (m *Member) checkAllowed(conn net.Conn, protected bool, verb string) error {
-	ip := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
-	if len(m.opts.Allowed) > 0 && !slices.ContainsFunc(m.opts.Allowed, func(p netip.Prefix) bool { return p.Contains(ip) }) {
+	ip, allowed := protect.Allows(m.opts.Allowed, conn)
+	if !allowed {
 		return fmt.Errorf("%s is %w", ip, ErrNotAllowed)
 	}
 	if !protected {

@@ -180,7 +180,7 @@ func (t *Term) awaitVoters(ctx context.Context) bool {
 	m := t.member
 	defer m.setWaiting("")
 	for began := time.Now(); ; {
-		s, n := m.current(), len(t.voters())
+		s, n := m.current(), len(t.member.voters())
 		switch late := time.Since(began) > foundingWait*m.opts.ElectionTimeout; {
 		case n >= len(s.Peers), n > 1 && s.End > 0, late && 2*n > len(s.Peers):
 			return true

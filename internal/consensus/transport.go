@@ -29,6 +29,13 @@ func hostPort(a raft.ServerAddress) string {
 	return addr
 }
 
+func hostPorts(servers []raft.Server) (addrs []string) {
+	for _, s := range servers {
+		addrs = append(addrs, hostPort(s.Address))
+	}
+	return addrs
+}
+
 // streams implements raft.StreamLayer on the member's port.
 type streams struct {
 	member *Member

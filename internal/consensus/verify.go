@@ -22,7 +22,7 @@ func (t *Term) Verify() error {
 	round := m.confirmations.round.Add(1)
 	sendHeartbeats := func() error { return t.raft.VerifyLeader().Error() }
 	for m.term.Load() == t && t.await(sendHeartbeats) == nil {
-		confirmed := m.confirmations.hasMajority(round, t.voters(), raft.ServerID(m.identity.ID))
+		confirmed := m.confirmations.hasMajority(round, t.member.voters(), raft.ServerID(m.identity.ID))
 		if !m.leads(t.number) {
 			break
 		}

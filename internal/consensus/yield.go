@@ -66,12 +66,7 @@ func (t *tolerance) exceeded(wait time.Duration, now time.Time) bool {
 
 // othersCanLead reports whether the other voters have a majority of disks that are much quicker than this member's.
 func (m *Member) othersCanLead(wait time.Duration) bool {
-	var addrs []string
-	for _, s := range m.servers() {
-		if s.Suffrage == raft.Voter {
-			addrs = append(addrs, hostPort(s.Address))
-		}
-	}
+	addrs := hostPorts(m.voters())
 	fit, quick := 0, max(m.patience()/3, wait/10) // one step of work may take several syncs
 	for addr, s := range m.survey(m.ctx, addrs) {
 		otherVoter := addr != m.opts.Self && s.Group == m.identity.Group && s.Voter
@@ -157,7 +152,7 @@ func (t *Term) yieldWhileHidden(ctx context.Context) {
 
 // findableVoter returns the address of another voter that keeps up and that clients can find, or "".
 func (t *Term) findableVoter() string {
-	for _, v := range t.voters() {
+	for _, v := range t.member.voters() {
 		if s := t.lastReports()[hostPort(v.Address)]; s.Role == Follower && s.Findable && s.Behind == "" && t.working(v) {
 			return s.Addr
 		}

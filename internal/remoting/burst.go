@@ -1,6 +1,10 @@
 package remoting
 
-import "context"
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
+)
 
 // Bursts lets a server handle consecutive requests from one read in one call. It never waits for further requests.
 type Bursts struct {
@@ -22,7 +26,7 @@ type burst struct {
 
 // startsBurst reports whether cmd may begin a burst, because the next frame has arrived too.
 func (c *Conn) startsBurst(cmd *Command) bool {
-	return c.opts.bursts.Joins != nil && !cmd.IsResponse() && c.frames.peek() != nil && c.opts.bursts.Joins(cmd)
+	return c.opts.Bursts.Joins != nil && !cmd.IsResponse() && c.frames.peek() != nil && c.opts.Bursts.Joins(cmd)
 }
 
 // collectBurst takes the requests that join first from the read buffer. It returns nil if there are none.
@@ -34,10 +38,10 @@ func (c *Conn) collectBurst(first *Command) *burst {
 	b.scratches[0].cmd = *first
 	b.scratches[0].cmd.Fields = append(b.scratches[0].fields[:0], first.Fields...)
 	b.requests = append(b.requests, &b.scratches[0].cmd)
-	for frame := c.frames.peek(); frame != nil && len(b.requests) < min(maxBurst, c.opts.maxInFlight); frame = c.frames.peek() {
+	for frame := c.frames.peek(); frame != nil && len(b.requests) < min(maxBurst, c.opts.MaxInFlightPerConn); frame = c.frames.peek() {
 		s := &b.scratches[len(b.requests)]
 		cmd, err := s.decode(frame)
-		if err != nil || cmd.IsResponse() || !c.opts.bursts.Joins(cmd) { // the reading loop decodes it again
+		if err != nil || cmd.IsResponse() || !c.opts.Bursts.Joins(cmd) { // the reading loop decodes it again
 			s.clear()
 			break
 		}
@@ -105,7 +109,7 @@ func (c *Conn) handleBurst(b *burst) {
 			}
 		}
 	}()
-	c.opts.bursts.Handle(c.ctx, c, b.requests, b.answers)
+	c.opts.Bursts.Handle(c.ctx, c, b.requests, b.answers)
 }
 
 // answerBurst leaves the answers in the buffer, and releases the burst. If wake is true, it then wakes the writer.
@@ -115,6 +119,6 @@ func (c *Conn) answerBurst(b *burst, wake bool) {
 	}
 	c.releaseBurst(b)
 	if wake {
-		c.out.signal()
+		wait.Signal(c.out.wake)
 	}
 }

@@ -115,11 +115,6 @@ func (c *Conn) lost(p *Pending) error {
 	return fmt.Errorf("%w: request %d to %s: %w", kind, p.code, c.RemoteAddr(), c.Err())
 }
 
-// givenUp returns the error for a request that was aborted or timed out.
-func (c *Conn) givenUp(p *Pending, cause error) error {
-	return GivenUp(p.code, c.RemoteAddr(), cause)
-}
-
 // GivenUp returns the error for a request whose caller no longer waits. It matches the cause, and [ErrTimeout] if that is a deadline.
 func GivenUp(code int32, peer string, cause error) error {
 	if errors.Is(cause, context.DeadlineExceeded) {
@@ -138,7 +133,7 @@ func (p *Pending) deliver(resp *Command, err error) {
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			c.opts.log.Error("callback panic", "code", code, "peer", c.RemoteAddr(), "panic", v)
+			c.opts.Logger.Error("callback panic", "code", code, "peer", c.RemoteAddr(), "panic", v)
 		}
 	}()
 	p.waiter.Answered(resp, err)
@@ -159,7 +154,7 @@ func (p *Pending) Abort(cause error) {
 	}
 	c.mu.Unlock()
 	if mine {
-		p.deliver(nil, c.givenUp(p, cause))
+		p.deliver(nil, GivenUp(p.code, c.RemoteAddr(), cause))
 	}
 }
 
@@ -180,7 +175,7 @@ func (c *Conn) matchResponse(resp *Command) {
 	c.mu.Unlock()
 	switch {
 	case p == nil:
-		c.opts.log.Debug("response without a request", "opaque", resp.Opaque, "code", resp.Code, "peer", c.RemoteAddr())
+		c.opts.Logger.Debug("response without a request", "opaque", resp.Opaque, "code", resp.Code, "peer", c.RemoteAddr())
 	case !early:
 		p.deliver(resp, nil)
 	}
@@ -215,7 +210,7 @@ func (c *Conn) abort(owner any, cause error) {
 	taken := c.takeAll(func(p *Pending) bool { return p.Owner == owner })
 	c.mu.Unlock()
 	for _, p := range taken {
-		p.deliver(nil, c.givenUp(p, cause))
+		p.deliver(nil, GivenUp(p.code, c.RemoteAddr(), cause))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -34,8 +35,8 @@ type ClientOptions struct {
 	// a connection's buffer. Default 65 535 each.
 	MaxAsync, MaxOneway int
 	// Limits for each connection, as in [ServerOptions].
-	MaxFrame, MaxInFlightPerConn, WriteBuffer, SocketBuffer int
-	Idle, FrameTimeout, WriteTimeout                        time.Duration
+	MaxFrame, WriteBuffer, SocketBuffer int
+	Idle                                time.Duration
 	// Logger receives problems with connections. Default: discard.
 	Logger *slog.Logger
 }
@@ -46,9 +47,8 @@ func (o *ClientOptions) withDefaults() (ClientOptions, connOptions, error) {
 		d = *o
 	}
 	s, err := (&ServerOptions{
-		MaxFrame: d.MaxFrame, MaxInFlightPerConn: d.MaxInFlightPerConn, WriteBuffer: d.WriteBuffer, Idle: d.Idle,
-		FrameTimeout: d.FrameTimeout, WriteTimeout: d.WriteTimeout, SocketBuffer: d.SocketBuffer,
-		Logger: d.Logger,
+		Handler: d.Handler, MaxFrame: d.MaxFrame, WriteBuffer: d.WriteBuffer, Idle: d.Idle, Logger: d.Logger,
+		MaxWaiting: math.MaxInt64, // only each connection has a limit
 	}).withDefaults()
 	if d.ConnectTimeout < 0 || d.MaxAsync < 0 || d.MaxOneway < 0 {
 		err = errors.Join(err, errors.New("ConnectTimeout, MaxAsync or MaxOneway is negative"))
@@ -61,10 +61,7 @@ func (o *ClientOptions) withDefaults() (ClientOptions, connOptions, error) {
 		dialer := &net.Dialer{KeepAlive: -1}
 		d.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", addr) }
 	}
-	return d, connOptions{
-		handler: d.Handler, maxFrame: s.MaxFrame, maxInFlight: s.MaxInFlightPerConn, writeBuffer: s.WriteBuffer, idle: s.Idle,
-		frameTimeout: s.FrameTimeout, writeTimeout: s.WriteTimeout, log: s.Logger,
-	}, err
+	return d, connOptions{ServerOptions: s}, err
 }
 
 // Client keeps one connection for each address and sends requests through it. Its methods may be called from many
@@ -105,7 +102,6 @@ func NewClient(o *ClientOptions) (*Client, error) {
 		opts: opts, conn: conn, links: map[string]*link{},
 		async: make(chan struct{}, opts.MaxAsync), oneway: make(chan struct{}, opts.MaxOneway),
 	}
-	c.limits.maxRequests, c.limits.maxBytes = 16_384, 512<<20
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }

@@ -185,6 +185,13 @@ const (
 // a success, after which no client would repeat it.
 const UnknownOutcome = "the outcome is unknown: the message may be stored"
 
+// The bits of the field sysFlag of a pull.
+const (
+	PullCommits   = 1 // the request carries a commit offset
+	PullMayWait   = 2 // the broker may wait for new messages
+	PullSubscribe = 4 // the request carries the expression
+)
+
 // FieldLargePull is in our consumer's pulls: the answer may exceed RocketMQ's default limits. RocketMQ ignores it.
 const FieldLargePull = "largePull"
 

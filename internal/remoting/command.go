@@ -67,6 +67,13 @@ func (c *Command) Reply(code int32, fields ...Field) *Command {
 	return &Command{Code: code, Version: Version, Opaque: c.Opaque, Flag: FlagResponse, Fields: fields, Codec: c.Codec}
 }
 
+// ReplyWith returns a successful response to c that has a body.
+func (c *Command) ReplyWith(body []byte) *Command {
+	r := c.Reply(Success)
+	r.Body = body
+	return r
+}
+
 // Refuse returns a response to c with an error code and its text. A very long text is cut.
 func (c *Command) Refuse(code int32, format string, args ...any) *Command {
 	r := c.Reply(code)
@@ -146,35 +153,27 @@ func (r *FieldReader) fail(name, text string) {
 	}
 }
 
-func (r *FieldReader) required(name string) (string, bool) {
+// Text reads a string, which may be empty.
+func (r *FieldReader) Text(name string) string {
 	v, ok := r.fields.Lookup(name)
 	if !ok {
 		r.fail(name, "is missing")
 	}
-	return v, ok
-}
-
-// Text reads a string, which may be empty.
-func (r *FieldReader) Text(name string) string {
-	v, _ := r.required(name)
 	return v
 }
 
-// Int64 reads a number.
-func (r *FieldReader) Int64(name string) int64 {
-	if v, ok := r.required(name); ok {
-		return r.number(name, v, 64)
+// Require records an error unless all the fields are present.
+func (r *FieldReader) Require(names ...string) {
+	for _, name := range names {
+		r.Text(name)
 	}
-	return 0
 }
 
+// Int64 reads a number.
+func (r *FieldReader) Int64(name string) int64 { return r.number(name, r.Text(name), 64) }
+
 // Int32 reads a number of 32 bits.
-func (r *FieldReader) Int32(name string) int32 {
-	if v, ok := r.required(name); ok {
-		return int32(r.number(name, v, 32))
-	}
-	return 0
-}
+func (r *FieldReader) Int32(name string) int32 { return int32(r.number(name, r.Text(name), 32)) }
 
 // OptInt64 reads a number that may be missing or empty.
 func (r *FieldReader) OptInt64(name string, absent int64) int64 {

@@ -1,12 +1,9 @@
 package remoting
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -38,7 +35,6 @@ type Conn struct {
 	ctx        context.Context // ends when the connection closes
 	cancel     context.CancelFunc
 	writerDone chan struct{} // closed when the writing goroutine ended
-	finished   chan struct{} // closed after both goroutines ended, the handlers returned and onClose was called
 	ended      chan error    // the error of a reading goroutine that replaced the first one
 	here       here          // the handler on the reading goroutine
 	held       atomic.Int64  // set by Hold
@@ -69,36 +65,20 @@ type Conn struct {
 
 // connOptions are shared by the connections of one server or client.
 type connOptions struct {
-	handler      Handler
-	sequential   bool                     // requests are handled one after the other, in order
-	place        func(req *Command) Place // nil: each on its own goroutine
-	order        func(req *Command) sequencer.Keys
-	bursts       Bursts
-	screen       func(*Conn, *Command)
-	maxFrame     int
-	maxInFlight  int // per connection
-	writeBuffer  int
-	idle         time.Duration
-	frameTimeout time.Duration
-	writeTimeout time.Duration
-	onClose      func(*Conn)
-	workers      *workers // nil: each request has a goroutine of its own
-	relief       *relief  // nil without place
-	log          *slog.Logger
+	ServerOptions
+	workers *workers // nil: each request has a goroutine of its own
+	relief  *relief  // nil without Place
 }
 
 // limits count the resources that all connections of one server or client use together.
 type limits struct {
-	maxRequests, maxBytes int64
-	maxWaiting            int64 // 0: no limit
-	maxConns              int64
-	seats, bytes          share.Ledger // connections that are not strangers; bytes held by large frames
-	requests              share.Ledger // being handled
-	reads                 atomic.Int64 // bytes of large read buffers
-	waiting               atomic.Int64 // bytes that wait to be written
-	handled, frameErrors  atomic.Int64 // totals since the start
-	bursts                sync.Pool    // *burst
-	frames                sync.Pool    // *[]byte for large frames
+	seats, bytes         share.Ledger // connections that are not strangers; bytes held by large frames
+	requests             share.Ledger // being handled
+	reads                atomic.Int64 // bytes of large read buffers
+	waiting              atomic.Int64 // bytes that wait to be written
+	handled, frameErrors atomic.Int64 // totals since the start
+	bursts               sync.Pool    // *burst
+	frames               sync.Pool    // *[]byte for large frames
 }
 
 // maxLargeReads limits the large read buffers of one server or client together, in bytes. When the limit is reached, other
@@ -116,14 +96,14 @@ func add(v *atomic.Int64, n, limit int64) bool {
 
 func newConn(ctx context.Context, nc net.Conn, o *connOptions, l *limits) *Conn {
 	c := &Conn{
-		nc: nc, opts: o, limits: l, out: newOutbox(o.writeBuffer, &l.waiting, cmp.Or(l.maxWaiting, math.MaxInt64)),
-		writerDone: make(chan struct{}), finished: make(chan struct{}), ended: make(chan error, 1), scratch: &scratch{},
-		slots: make(chan struct{}, o.maxInFlight), pending: map[int32]*Pending{},
+		nc: nc, opts: o, limits: l, out: newOutbox(o.WriteBuffer, &l.waiting, o.MaxWaiting),
+		writerDone: make(chan struct{}), ended: make(chan error, 1), scratch: &scratch{},
+		slots: make(chan struct{}, o.MaxInFlightPerConn), pending: map[int32]*Pending{},
 	}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	c.src = &source{nc: nc, opts: o, born: time.Now()}
 	c.src.touch()
-	c.frames = NewFrameReader(c.src, o.maxFrame)
+	c.frames = NewFrameReader(c.src, o.MaxFrame)
 	c.src.flush = c.flush
 	c.frames.reserve = c.reserve
 	c.frames.room = func(bytes int) bool { return c.stranger == nil && add(&l.reads, int64(bytes), maxLargeReads) }
@@ -156,10 +136,9 @@ func (c *Conn) run() {
 	c.direct.mu.Unlock()
 	c.frames.close()
 	c.helpers.Wait()
-	if c.opts.onClose != nil {
-		c.opts.onClose(c)
+	if c.opts.OnClose != nil {
+		c.opts.OnClose(c)
 	}
-	close(c.finished)
 }
 
 // shut ends the connection. Buffered bytes are dropped.
@@ -171,9 +150,6 @@ func (c *Conn) shut(err error) {
 		_ = c.nc.Close() // there is nothing left to send
 	})
 }
-
-// drain ends the connection after the requests that were read have been answered.
-func (c *Conn) drain() { c.src.stop() }
 
 // Close ends the connection at once and returns without waiting. A second call does nothing.
 func (c *Conn) Close() { c.shut(ErrClosed) }
@@ -287,14 +263,14 @@ func (c *Conn) unwritable(err error) {
 
 func (c *Conn) write(b []byte) error {
 	for len(b) > 0 {
-		if err := c.nc.SetWriteDeadline(time.Now().Add(c.opts.writeTimeout)); err != nil {
+		if err := c.nc.SetWriteDeadline(time.Now().Add(c.opts.WriteTimeout)); err != nil {
 			return err
 		}
 		n, err := c.nc.Write(b[:min(len(b), writeStep)])
 		c.out.took(n)
 		c.src.touch()
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return fmt.Errorf("%w: %d bytes waited for %v", ErrSlow, len(b), c.opts.writeTimeout)
+			return fmt.Errorf("%w: %d bytes waited for %v", ErrSlow, len(b), c.opts.WriteTimeout)
 		}
 		if err != nil {
 			return err

@@ -105,7 +105,7 @@ func (c *Conn) keepDeadlines() {
 			return
 		}
 		for _, p := range c.late() {
-			p.deliver(nil, c.givenUp(p, context.DeadlineExceeded))
+			p.deliver(nil, GivenUp(p.code, c.RemoteAddr(), context.DeadlineExceeded))
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (c *Conn) RespondFrom(req, resp *Command, parts [][]byte) (sent bool) {
 		}
 	}()
 	n := 0
-	if c.nc.SetWriteDeadline(time.Now().Add(c.opts.writeTimeout)) == nil {
+	if c.nc.SetWriteDeadline(time.Now().Add(c.opts.WriteTimeout)) == nil {
 		n = d.socket.write(d.parts) // the writer meets any error again, and handles it
 	}
 	c.out.took(n)

@@ -55,7 +55,7 @@ func (c *Conn) countError(err error) error {
 // reserve counts more memory for the frame that is being read, and reports whether reading may go on.
 func (c *Conn) reserve(bytes int) bool {
 	if c.stranger == nil {
-		return c.limits.bytes.Take(c.owner, int64(bytes), c.limits.maxBytes, share.TransferBytes)
+		return c.limits.bytes.Take(c.owner, int64(bytes), c.opts.MaxFrameBytes, share.TransferBytes)
 	}
 	c.stranger.hold(int64(bytes))
 	return c.ctx.Err() == nil
@@ -91,7 +91,7 @@ func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
 		if relieved {
 			return errRelieved
 		}
-	case c.opts.sequential:
+	case c.opts.Sequential:
 		c.serve(cmd)
 		c.release(held)
 	case !c.dispatch(task{conn: c, req: cmd, held: held}):
@@ -101,10 +101,10 @@ func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
 }
 
 func (c *Conn) placeOf(cmd *Command) Place {
-	if c.opts.place == nil || cmd.IsResponse() {
+	if c.opts.Place == nil || cmd.IsResponse() {
 		return Apart
 	}
-	place := c.opts.place(cmd)
+	place := c.opts.Place(cmd)
 	if place == Quick && c.detached.Load() > 0 {
 		return Apart
 	}
@@ -175,7 +175,7 @@ func (c *Conn) dispatch(t task) bool {
 			return false
 		}
 	}
-	if !c.limits.requests.Take(c.owner, int64(n), c.limits.maxRequests, share.Requests) {
+	if !c.limits.requests.Take(c.owner, int64(n), int64(c.opts.MaxInFlight), share.Requests) {
 		t.refuse()
 		t.free(n)
 		return true
@@ -192,12 +192,12 @@ func (c *Conn) dispatch(t task) bool {
 
 // assignTicket gives a request or a burst its ticket. The reading goroutine calls it once the handler is sure to run.
 func (c *Conn) assignTicket(requests ...*Command) {
-	if c.opts.order == nil {
+	if c.opts.Order == nil {
 		return
 	}
 	var keys sequencer.Keys
 	for _, req := range requests {
-		keys |= c.opts.order(req)
+		keys |= c.opts.Order(req)
 	}
 	requests[0].ticket = c.line.Join(keys)
 }
@@ -215,7 +215,7 @@ func NotSupported(req *Command) *Command {
 
 func (c *Conn) handle(req *Command) (resp *Command) {
 	defer req.ticket.Release()
-	if c.opts.handler == nil {
+	if c.opts.Handler == nil {
 		return NotSupported(req)
 	}
 	defer func() {
@@ -223,12 +223,12 @@ func (c *Conn) handle(req *Command) (resp *Command) {
 			resp = c.afterPanic(req, v)
 		}
 	}()
-	return c.opts.handler(c.ctx, c, req)
+	return c.opts.Handler(c.ctx, c, req)
 }
 
 // afterPanic logs the panic of a handler, and returns the answer.
 func (c *Conn) afterPanic(req *Command, v any) *Command {
-	c.opts.log.Error("handler panic", "code", req.Code, "peer", c.RemoteAddr(), "panic", v, "stack", string(debug.Stack()))
+	c.opts.Logger.Error("handler panic", "code", req.Code, "peer", c.RemoteAddr(), "panic", v, "stack", string(debug.Stack()))
 	return req.Refuse(SystemError, "internal error")
 }
 
@@ -242,6 +242,6 @@ func (c *Conn) answer(req, resp *Command, wake bool) {
 		err = c.respond(c.ctx, req, req.Refuse(SystemError, "%v", err), wake)
 	}
 	if err != nil && c.ctx.Err() == nil && !errors.Is(err, ErrClosed) {
-		c.opts.log.Warn("answer dropped", "code", req.Code, "peer", c.RemoteAddr(), "err", err)
+		c.opts.Logger.Warn("answer dropped", "code", req.Code, "peer", c.RemoteAddr(), "err", err)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // outbox holds the frames that a connection has yet to write. Senders encode frames into it and wait if it is full. One
@@ -83,7 +85,7 @@ func (o *outbox) tryPut(c *Command, wake, eager bool) (room <-chan struct{}, end
 		if o.room == nil {
 			o.room = make(chan struct{})
 		}
-		o.signal() // the writer may not know about the bytes in the buffer
+		wait.Signal(o.wake) // the writer may not know about the bytes in the buffer
 		return o.room, 0, nil
 	}
 	o.grow(len(c.Body) + usualHeader)
@@ -94,7 +96,7 @@ func (o *outbox) tryPut(c *Command, wake, eager bool) (room <-chan struct{}, end
 	o.queued += int64(len(o.buf) - before)
 	o.total.Add(int64(len(o.buf) - before))
 	if wake {
-		o.signal()
+		wait.Signal(o.wake)
 	}
 	return nil, o.queued, nil
 }
@@ -116,13 +118,6 @@ func (o *outbox) grow(n int) {
 	o.buf = append((*large)[:0], small...)
 	if o.spare == nil && cap(small) <= keepBuffer {
 		o.spare = small[:0]
-	}
-}
-
-func (o *outbox) signal() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
 	}
 }
 
@@ -197,7 +192,7 @@ func (o *outbox) unclaim(rest []byte) {
 func (o *outbox) endLoan() {
 	o.lent = false
 	if len(o.buf) > 0 || o.ending || o.err != nil {
-		o.signal()
+		wait.Signal(o.wake)
 	}
 }
 
@@ -232,7 +227,7 @@ func (o *outbox) finish() {
 	defer o.mu.Unlock()
 	o.ending = true
 	o.freeWaiters()
-	o.signal()
+	wait.Signal(o.wake)
 }
 
 // close drops all waiting bytes. Later puts return err.
@@ -244,7 +239,7 @@ func (o *outbox) close(err error) {
 	}
 	o.buf, o.spare = nil, nil
 	o.freeWaiters()
-	o.signal()
+	wait.Signal(o.wake)
 }
 
 // took counts bytes that the network accepted.

@@ -13,10 +13,10 @@ const (
 func (c *Conn) LogRefusal(req, resp *Command) {
 	first, full := c.refusals.add(refusalKind{req.Code, resp.Code, hashWords(resp.Remark)})
 	if first {
-		c.opts.log.Warn("request refused", "code", req.Code, "response", resp.Code, "peer", c.RemoteAddr(), "err", resp.Remark)
+		c.opts.Logger.Warn("request refused", "code", req.Code, "response", resp.Code, "peer", c.RemoteAddr(), "err", resp.Remark)
 	}
 	if full {
-		c.opts.log.Warn("further refusals on this connection are not logged", "peer", c.RemoteAddr())
+		c.opts.Logger.Warn("further refusals on this connection are not logged", "peer", c.RemoteAddr())
 	}
 }
 

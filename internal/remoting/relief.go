@@ -102,7 +102,7 @@ func (c *Conn) relieve() {
 	}
 	c.frames.leave()
 	c.scratch = &scratch{} // the old one belongs to the running handler
-	c.opts.log.Debug("a request takes long; others of its connection go on", "peer", c.RemoteAddr())
+	c.opts.Logger.Debug("a request takes long; others of its connection go on", "peer", c.RemoteAddr())
 	go func() {
 		if err := c.readLoop(); !errors.Is(err, errRelieved) {
 			c.ended <- err

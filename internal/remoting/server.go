@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
 )
@@ -115,10 +116,7 @@ func (o *ServerOptions) withDefaults() (ServerOptions, error) {
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 30*time.Second)
 	d.HandshakeTimeout = cmp.Or(d.HandshakeTimeout, 10*time.Second)
 	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
-	if err := d.TLS.check(); err != nil {
-		errs = append(errs, err)
-	}
-	return d, errors.Join(errs...)
+	return d, errors.Join(append(errs, d.TLS.check())...)
 }
 
 // Server accepts connections and passes their requests to a handler.
@@ -149,13 +147,8 @@ func NewServer(o *ServerOptions) (*Server, error) {
 		return nil, fmt.Errorf("server options: %w", err)
 	}
 	s := &Server{opts: opts, listeners: map[net.Listener]struct{}{}, conns: map[*Conn]struct{}{}, opening: map[net.Conn]struct{}{}}
-	s.limits.maxRequests, s.limits.maxBytes, s.limits.maxWaiting = int64(opts.MaxInFlight), opts.MaxFrameBytes, opts.MaxWaiting
-	s.limits.maxConns = int64(opts.MaxConns)
-	s.conn = connOptions{
-		handler: opts.Handler, sequential: opts.Sequential, place: opts.Place, order: opts.Order, bursts: opts.Bursts, maxFrame: opts.MaxFrame,
-		maxInFlight: opts.MaxInFlightPerConn, writeBuffer: opts.WriteBuffer, idle: opts.Idle, frameTimeout: opts.FrameTimeout,
-		writeTimeout: opts.WriteTimeout, onClose: s.closed, log: opts.Logger, workers: newWorkers(), screen: opts.Screen,
-	}
+	s.conn = connOptions{ServerOptions: opts, workers: newWorkers()}
+	s.conn.OnClose = s.closed
 	s.strangers.conns.Limit, s.strangers.bytes.Limit = budget.StrangerConns, max(budget.StrangerBytes, strangerFrames*int64(opts.MaxFrame))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if opts.Place != nil {
@@ -174,12 +167,12 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	defer s.removeListener(l)
 	stop := context.AfterFunc(ctx, func() { _ = s.Shutdown(ctx) }) // ctx has ended, so Shutdown does not wait
 	defer stop()
-	var wait time.Duration
+	var pause time.Duration
 	for {
 		nc, err := l.Accept()
 		switch {
 		case err == nil:
-			wait = 0
+			pause = 0
 			s.accept(nc, &s.opts.TLS)
 		case s.isStopping():
 			s.serves.Wait()
@@ -187,12 +180,9 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept: %w", err)
 		default: // no descriptors left, or the connection was closed before it was accepted
-			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
-			s.opts.Logger.Warn("accept", "err", err, "retry", wait)
-			select {
-			case <-time.After(wait):
-			case <-s.ctx.Done():
-			}
+			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
+			s.opts.Logger.Warn("accept", "err", err, "retry", pause)
+			wait.For(s.ctx, pause)
 		}
 	}
 }
@@ -348,7 +338,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		_ = nc.Close() // no request was read yet
 	}
 	for c := range s.conns {
-		c.drain()
+		c.src.stop() // the connection ends after the requests that were read have been answered
 	}
 	s.mu.Unlock()
 	done := make(chan struct{})

@@ -88,9 +88,9 @@ func (s *source) Read(p []byte) (int, error) {
 			return 0, noProgress(err)
 		case s.until().After(time.Now()): // bytes went in the other direction, or the deadline was an older one
 		case s.frame:
-			return 0, fmt.Errorf("%w: a frame did not end within %v", ErrSlow, s.opts.frameTimeout)
+			return 0, fmt.Errorf("%w: a frame did not end within %v", ErrSlow, s.opts.FrameTimeout)
 		default:
-			return 0, fmt.Errorf("%w: %v", ErrIdle, s.opts.idle)
+			return 0, fmt.Errorf("%w: %v", ErrIdle, s.opts.Idle)
 		}
 	}
 }
@@ -105,10 +105,10 @@ func noProgress(err error) error {
 // until returns the deadline of the next read.
 func (s *source) until() time.Time {
 	if !s.frame {
-		return s.born.Add(time.Duration(s.last.Load()) + s.opts.idle)
+		return s.born.Add(time.Duration(s.last.Load()) + s.opts.Idle)
 	}
 	if s.deadline.IsZero() {
-		s.deadline = time.Now().Add(s.opts.frameTimeout)
+		s.deadline = time.Now().Add(s.opts.FrameTimeout)
 	}
 	return s.deadline
 }

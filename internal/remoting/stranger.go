@@ -100,7 +100,7 @@ func (c *Conn) Keep(o share.Owner) bool {
 	if c.stranger == nil || c.seated {
 		return true
 	}
-	if !c.limits.seats.Take(o, 1, c.limits.maxConns, share.Connections) {
+	if !c.limits.seats.Take(o, 1, int64(c.opts.MaxConns), share.Connections) {
 		c.shut(errCrowded)
 		return false
 	}
@@ -118,7 +118,7 @@ func (c *Conn) serveStranger() error {
 			return c.countError(err)
 		}
 		if !cmd.IsResponse() { // nothing is asked of a stranger
-			c.opts.screen(c, cmd)
+			c.opts.Screen(c, cmd)
 			if err := c.ctx.Err(); err != nil {
 				return err
 			}

@@ -150,9 +150,13 @@ func (f *CertificateFiles) Config() (*tls.Config, error) {
 	r := &certReloader{files: *f}
 	r.files.Every = cmp.Or(f.Every, time.Second)
 	r.files.Logger = cmp.Or(f.Logger, slog.New(slog.DiscardHandler))
-	if _, err := r.load(); err != nil {
-		return nil, err
+	r.stamp, r.checked = r.stamps(), time.Now()
+	cert, err := loadKeyPair(f.CertFile, f.KeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("certificate: %w", err)
 	}
+	r.cert = &cert
+	r.logExpired(r.checked)
 	return f.serverConfig(r.current)
 }
 
@@ -303,17 +307,4 @@ func (r *certReloader) reload(stamp [2]fileStamp) {
 
 func (r *certReloader) stamps() [2]fileStamp {
 	return [2]fileStamp{stampOf(r.files.CertFile), stampOf(r.files.KeyFile)}
-}
-
-func (r *certReloader) load() (*tls.Certificate, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.stamp, r.checked = r.stamps(), time.Now()
-	cert, err := loadKeyPair(r.files.CertFile, r.files.KeyFile)
-	if err != nil {
-		return nil, fmt.Errorf("certificate: %w", err)
-	}
-	r.cert = &cert
-	r.logExpired(r.checked)
-	return r.cert, nil
 }

@@ -96,7 +96,7 @@ func (t *task) refuse() {
 		requests = t.burst.requests
 	}
 	for _, req := range requests {
-		busy := req.Refuse(SystemBusy, "[OVERLOAD]more than %d requests at once", c.limits.maxRequests)
+		busy := req.Refuse(SystemBusy, "[OVERLOAD]more than %d requests at once", c.opts.MaxInFlight)
 		c.LogRefusal(req, busy)
 		c.answer(req, busy, true)
 	}

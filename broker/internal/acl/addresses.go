@@ -3,6 +3,7 @@ package acl
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -106,18 +107,9 @@ func (p *addressPattern) has(ip netip.Addr) bool {
 		return p.exact == ip && ip.IsValid()
 	}
 	for i, b := range ip.As4() {
-		if !inRanges(p.parts[i], int(b)) {
+		if !slices.ContainsFunc(p.parts[i], func(r [2]int) bool { return r[0] <= int(b) && int(b) <= r[1] }) {
 			return false
 		}
 	}
 	return true
-}
-
-func inRanges(ranges [][2]int, n int) bool {
-	for _, r := range ranges {
-		if r[0] <= n && n <= r[1] {
-			return true
-		}
-	}
-	return false
 }

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // Notices tracks the consumer groups whose clients must hear of a change. [Notices.Run] tells them.
@@ -44,10 +47,7 @@ func (n *Notices) Add(group string) {
 		n.groups[group] = &groupNotice{}
 	}
 	n.groups[group].changed = true
-	select {
-	case n.changed <- struct{}{}:
-	default:
-	}
+	wait.Signal(n.changed)
 }
 
 // due returns the groups to notify now.
@@ -74,16 +74,15 @@ func (n *Notices) pause(group string, until time.Time) {
 	n.groups[group].next = until
 }
 
-// wait returns the time until the next pause ends, or false if no group is paused.
-func (n *Notices) wait(now time.Time) (wait time.Duration, ok bool) {
+// untilNext returns the time until the first pause ends. Without groups, it is endless.
+func (n *Notices) untilNext(now time.Time) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	left := time.Duration(math.MaxInt64)
 	for _, g := range n.groups {
-		if left := g.next.Sub(now); !ok || left < wait {
-			wait, ok = left, true
-		}
+		left = min(left, g.next.Sub(now))
 	}
-	return wait, ok
+	return left
 }
 
 // addLate records a waiting notice. It returns false if the same notice is already waiting.
@@ -112,24 +111,13 @@ const (
 // Run sends the notices until ctx ends.
 func (n *Notices) Run(ctx context.Context) {
 	defer n.senders.Wait()
-	timer := time.NewTimer(time.Nanosecond) // under synctest, timers that are due at once can crash the race detector of Go 1.26
-	defer timer.Stop()
-	for {
-		select {
-		case <-n.changed:
-		case <-timer.C:
-		case <-ctx.Done():
-			return
-		}
+	for wait.Until(ctx, n.changed, n.untilNext(time.Now())) {
 		for _, group := range n.due(time.Now()) {
 			sessions := n.registry.sessions(group)
 			for _, c := range sessions {
 				n.send(ctx, c, group)
 			}
 			n.pause(group, time.Now().Add(time.Duration(len(sessions))*noticePause))
-		}
-		if wait, ok := n.wait(time.Now()); ok {
-			timer.Reset(wait)
 		}
 	}
 }

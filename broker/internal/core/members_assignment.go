@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/convention"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // SetMode sets whether a group pulls or pops a topic. It concerns the consumers that ask the broker for their queues.
@@ -44,7 +45,7 @@ type AssignmentRequest struct{ Topic, Group, Client, Strategy, Model string }
 
 // Assignment lists the queues that a consumer pulls or pops. The queue id -1 stands for all queues of a broker.
 type Assignment struct {
-	Queues []meta.BrokerQueue
+	Queues []network.Queue
 	Pop    bool
 }
 
@@ -70,8 +71,8 @@ func (c *Members) Assign(ctx context.Context, who *Caller, a *AssignmentRequest)
 	return Assignment{queues, mode.Pop}, err
 }
 
-func (c *Members) shareOf(a *AssignmentRequest, mode config.RequestMode, queues []meta.BrokerQueue) (own []meta.BrokerQueue, err error) {
-	divide := convention.AllocateAverage[meta.BrokerQueue]
+func (c *Members) shareOf(a *AssignmentRequest, mode config.RequestMode, queues []network.Queue) (own []network.Queue, err error) {
+	divide := convention.AllocateAverage[network.Queue]
 	if a.Strategy == "AVG_BY_CIRCLE" {
 		divide = convention.AllocateCircle
 	} else if a.Strategy != "AVG" {
@@ -88,7 +89,7 @@ func (c *Members) shareOf(a *AssignmentRequest, mode config.RequestMode, queues 
 	case !mode.Pop:
 		return divide(queues, i, n), nil
 	case n > len(queues): // no consumer stays idle
-		return []meta.BrokerQueue{queues[i%len(queues)]}, nil
+		return []network.Queue{queues[i%len(queues)]}, nil
 	}
 	for next := range int(mode.Share) + 1 {
 		own = append(own, divide(queues, (i+next)%n, n)...)
@@ -97,10 +98,10 @@ func (c *Members) shareOf(a *AssignmentRequest, mode config.RequestMode, queues 
 }
 
 // wholeBrokers returns queue -1 of each broker in a sorted list.
-func wholeBrokers(queues []meta.BrokerQueue) []meta.BrokerQueue {
+func wholeBrokers(queues []network.Queue) []network.Queue {
 	queues = slices.Clone(queues)
 	for i := range queues {
-		queues[i].ID = -1
+		queues[i].QueueID = -1
 	}
 	return slices.Compact(queues)
 }

@@ -7,14 +7,14 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/locks"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // LockRequest names the queues that an ordered consumer wants or gives back.
 type LockRequest struct {
 	Group, Client string
-	Queues        []meta.BrokerQueue
+	Queues        []network.Queue
 }
 
 func (l *LockRequest) needs(n *acl.Needs) {
@@ -25,21 +25,21 @@ func (l *LockRequest) needs(n *acl.Needs) {
 
 // Lock locks or renews queues, and returns those that the client now holds. It ignores unknown queues, so that clients cannot
 // fill memory with names.
-func (c *Members) Lock(ctx context.Context, who *Caller, l *LockRequest) ([]meta.BrokerQueue, error) {
+func (c *Members) Lock(ctx context.Context, who *Caller, l *LockRequest) ([]network.Queue, error) {
 	if err := c.admit(ctx, who, memberOf(l.Group).and(l.needs)); err != nil {
 		return nil, err
 	}
-	var known []meta.BrokerQueue
+	var known []network.Queue
 	_, ok, err := c.groups.Find(who.Owner(), l.Group, !c.settings().NoAutoGroups)
 	if err != nil {
 		return nil, err
 	}
 	for _, q := range l.Queues {
-		if t, there := c.topics.Get(q.Topic); ok && there && q.ID >= 0 && q.ID < max(t.ReadQueues, t.WriteQueues) {
+		if t, there := c.topics.Get(q.Topic); ok && there && q.QueueID >= 0 && q.QueueID < max(t.ReadQueues, t.WriteQueues) {
 			known = append(known, q)
 		}
 	}
-	var got []meta.BrokerQueue
+	var got []network.Queue
 	if len(known) > 0 {
 		got = c.locks.Acquire(strings.Clone(l.Group), locks.Holder{Client: strings.Clone(l.Client), Account: who.Account()}, known, time.Now())
 		if err := c.confirmLocks(l.Group); err != nil {

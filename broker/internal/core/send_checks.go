@@ -40,7 +40,7 @@ func (c *Sends) topicForSend(s *SendRequest) (meta.Topic, error) {
 	var made bool
 	var err error
 	if strings.HasPrefix(s.Topic, names.RetryPrefix) {
-		t, made, err = c.topics.Ensure(s.owner, s.Topic, 1, config.PermRead|config.PermWrite)
+		t, made, err = c.topics.Ensure(s.owner, s.Topic, 1)
 	} else if s.DefaultQueues <= 0 {
 		return t, refusal.Invalid.Errorf("topic[%s] not exist, and would have %d queues", s.Topic, s.DefaultQueues)
 	} else if !c.settings().NoAutoTopics || s.DefaultTopic != names.AutoCreateTopic {

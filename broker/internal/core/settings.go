@@ -9,13 +9,13 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/peers"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Settings are the options of a broker that the core applies. The table of settings in package broker has their names.
@@ -88,7 +88,7 @@ type Host interface {
 	// TopicsChanged tells the name servers, and waits a moment until they know.
 	TopicsChanged()
 	// QueuesOf returns a topic's readable queues in the whole cluster. Without name servers, alone is true.
-	QueuesOf(ctx context.Context, topic string) (queues []meta.BrokerQueue, alone bool, err error)
+	QueuesOf(ctx context.Context, topic string) (queues []network.Queue, alone bool, err error)
 	// Reconfigure applies and saves the text of some properties, all or none. It returns the new settings, and the part
 	// of the text that may have changed them.
 	Reconfigure(ctx context.Context, properties string) (_ *Settings, applied string, _ error)

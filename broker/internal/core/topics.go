@@ -82,7 +82,7 @@ func (c *Topics) putTopics(ctx context.Context, list []meta.TopicSpec) error {
 
 // ensureTopic creates and registers a missing topic that the broker needs.
 func (c *state) ensureTopic(by share.Owner, name string, queues int32) (meta.Topic, error) {
-	t, made, err := c.topics.Ensure(by, name, queues, config.PermRead|config.PermWrite)
+	t, made, err := c.topics.Ensure(by, name, queues)
 	if made {
 		c.log.Info("topic created", "topic", name, "queues", queues)
 		c.host.TopicsChanged()

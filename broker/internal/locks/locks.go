@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Holder is a client id within an account. Account is empty if the client needs none.
@@ -120,31 +120,31 @@ func (l *Table) of(group string) map[names.Queue]lock {
 
 // Acquire locks or renews queues and returns those that the client now holds. The caller saves the locks before it
 // responds.
-func (l *Table) Acquire(group string, client Holder, queues []meta.BrokerQueue, now time.Time) (got []meta.BrokerQueue) {
+func (l *Table) Acquire(group string, client Holder, queues []network.Queue, now time.Time) (got []network.Queue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := l.of(group)
 	for _, q := range queues {
-		have := held[q.Queue]
+		have := held[keyOf(q)]
 		holds := now.Before(have.until)
 		if holds && !have.isOf(client) {
 			continue
 		}
 		l.unsaved = l.unsaved || !holds || have.Holder != client
-		held[q.Queue] = lock{Holder: client, until: now.Add(l.timeout)}
+		held[keyOf(q)] = lock{Holder: client, until: now.Add(l.timeout)}
 		got = append(got, q)
 	}
 	return got
 }
 
 // Release unlocks the given queues if the client holds them.
-func (l *Table) Release(group string, client Holder, queues []meta.BrokerQueue) {
+func (l *Table) Release(group string, client Holder, queues []network.Queue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := l.held[group]
 	for _, q := range queues {
-		if held[q.Queue].isOf(client) {
-			delete(held, q.Queue)
+		if held[keyOf(q)].isOf(client) {
+			delete(held, keyOf(q))
 			l.unsaved = true
 		}
 	}
@@ -164,3 +164,5 @@ func (l *Table) InUse(group string, now time.Time) bool {
 	}
 	return false
 }
+
+func keyOf(q network.Queue) names.Queue { return names.Queue{Topic: q.Topic, ID: q.QueueID} }

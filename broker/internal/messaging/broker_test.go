@@ -106,7 +106,7 @@ func (b *testBroker) start() {
 	b.core.Wire(&o)
 	b.store = must(rocketstore.Open("", &o))
 	require.NoError(b.t, b.core.Open(ctx, core.Storage{Store: b.store}))
-	b.service = New(ctx, &Options{Core: b.core, Limits: b.limits})
+	b.service = New(ctx, &plug.Broker{Core: b.core, Limits: b.limits}, slog.New(slog.DiscardHandler))
 	server, l := grpc.NewServer(ServerOptions()...), bufconn.Listen(256<<10)
 	b.listener = l
 	b.service.Register(server)

@@ -115,9 +115,6 @@ func (s *Service) clientOf(ctx context.Context, x *call) (*client, error) {
 		c.alive, c.end = context.WithCancelCause(context.Background())
 		c.role.Store(new(role))
 		c.expiry = time.AfterFunc(timeout, c.Close)
-		if r.clients == nil {
-			r.clients = map[clientKey]*client{}
-		}
 		r.clients[key] = c
 	}
 	c.from.Store(new(x.from))

@@ -12,23 +12,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
 )
 
-// Options configure a [Service].
-type Options struct {
-	// Core must be open.
-	Core *core.Core
-	// Logger receives failures and refusals. Default: discard.
-	Logger *slog.Logger
-	// Routing is needed for routes, assignments and the recalls of other brokers.
-	Routing plug.Routing
-	// Limits apply to the calls of clients.
-	Limits plug.Limits
-}
-
 // Service serves one core. Its methods may be called from many goroutines.
 type Service struct {
 	pb.UnimplementedMessagingServiceServer
 
-	opts Options
+	opts plug.Broker
 	core *core.Core
 	log  *slog.Logger
 
@@ -47,13 +35,14 @@ type Service struct {
 	drain   context.CancelFunc
 }
 
-// New returns a service. The end of ctx has the effect of [Service.Drain].
-func New(ctx context.Context, o *Options) *Service {
-	s := &Service{opts: *o, core: o.Core, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
+// New returns a service for a broker whose core is open. The end of ctx has the effect of [Service.Drain].
+func New(ctx context.Context, b *plug.Broker, log *slog.Logger) *Service {
+	s := &Service{opts: *b, core: b.Core, log: log}
 	s.running, s.drain = context.WithCancel(ctx)
-	s.pending.Limit, s.pending.EvictLargest = cmp.Or(o.Limits.MaxPending, plug.DefaultMaxPending), true
+	s.pending.Limit, s.pending.EvictLargest = cmp.Or(b.Limits.MaxPending, plug.DefaultMaxPending), true
 	s.turns = make(chan struct{}, maxArriving-1)
 	s.holders.byConn = map[netip.AddrPort]map[*client]holder{}
+	s.roster.clients = map[clientKey]*client{}
 	s.unpackers = make(unpackers, maxUnpacking)
 	context.AfterFunc(s.running, s.roster.stop)
 	return s

@@ -52,9 +52,7 @@ func NewTopics() *Topics {
 }
 
 // Hidden reports whether no client may read a topic or set offsets in it, even if the table lists it.
-func Hidden(name string) bool {
-	return names.Added(name)
-}
+func Hidden(name string) bool { return names.Added(name) }
 
 // Get returns a topic that clients may use.
 func (t *Topics) Get(name string) (Topic, bool) {
@@ -87,13 +85,11 @@ func viewOf(c *config.Topic) Topic {
 }
 
 // Ensure returns a topic, and reports whether it had to create it.
-func (t *Topics) Ensure(by share.Owner, name string, queues, perm int32) (found Topic, made bool, err error) {
+func (t *Topics) Ensure(by share.Owner, name string, queues int32) (found Topic, made bool, err error) {
 	if found, ok := t.Get(name); ok && !found.Unsaved {
 		return found, false, nil
 	}
-	c := config.NewTopic(strings.Clone(name)) // do not retain the request header
-	c.ReadQueues, c.WriteQueues, c.Perm = queues, queues, perm
-	return t.Add(by, c)
+	return t.Add(by, PlainTopic(strings.Clone(name), queues)) // do not retain the request header
 }
 
 // PlainTopic returns a readable and writable topic.

@@ -151,10 +151,7 @@ func (n *Registrar) lost(addr string, _ *remoting.Conn) {
 		s.known = nil
 		s.mu.Unlock()
 		if n.ctx.Err() == nil {
-			select {
-			case s.kick <- struct{}{}:
-			default:
-			}
+			wait.Signal(s.kick)
 		}
 	}
 }
@@ -175,10 +172,7 @@ func (n *Registrar) Changed() {
 		all.Go(func() {
 			if err := n.register(ctx, s, &version); err != nil && n.ctx.Err() == nil {
 				n.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
-				select {
-				case s.kick <- struct{}{}:
-				default:
-				}
+				wait.Signal(s.kick)
 			}
 		})
 	}

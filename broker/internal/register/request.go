@@ -22,12 +22,8 @@ func (i Identity) Fields() remoting.Fields {
 	}
 }
 
-// Encode returns topics in the form that name servers, slaves and tools read.
-func Encode(l meta.Listing, form route.RegistrationForm) ([]byte, error) {
-	return registrationOf(l).Append(nil, form)
-}
-
-func registrationOf(l meta.Listing) *route.Registration {
+// RegistrationOf returns topics in the form that name servers, slaves and tools read.
+func RegistrationOf(l meta.Listing) *route.Registration {
 	all := route.Registration{DataVersion: route.DataVersion{Counter: l.Version.Counter, Timestamp: l.Version.Timestamp, StateVersion: l.Version.StateVersion}}
 	for _, t := range l.Topics {
 		all.Topics = append(all.Topics, route.TopicConfig(t))
@@ -37,7 +33,7 @@ func registrationOf(l meta.Listing) *route.Registration {
 
 // request builds a registration.
 func (n *Registrar) request(topics meta.Listing) (*remoting.Command, error) {
-	self, registration := n.opts.Identity(), registrationOf(topics)
+	self, registration := n.opts.Identity(), RegistrationOf(topics)
 	if n.opts.NoAttributes {
 		for i := range registration.Topics {
 			registration.Topics[i].Attributes = nil

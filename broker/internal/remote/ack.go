@@ -84,10 +84,7 @@ func batchAck(ctx context.Context, x *call) (*remoting.Command, error) {
 // readBatchAck decodes the body of a batch acknowledgement. After an error, the list has what came before it.
 func readBatchAck(body []byte) (list []acks, err error) {
 	r, room := fastjson.NewReader(string(body)), maxBatchAcks
-	r.Object(func(key string) {
-		if key != "acks" {
-			return
-		}
+	r.Member("acks", func() {
 		r.Array(func() {
 			a := readAcks(r, room)
 			if i := slices.IndexFunc(list, func(b acks) bool { return a.group == b.group && a.topic == b.topic }); i >= 0 {

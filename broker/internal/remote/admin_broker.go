@@ -66,10 +66,7 @@ func findFlow(c *core.Core, name, key string) *rates.Flow {
 
 // viewStats reports the traffic of a topic or group in the last minute, hour and day.
 func viewStats(_ context.Context, x *call, _ *core.View) (*remoting.Command, error) {
-	name, key := x.header.Text("statsName"), x.header.Text("statsKey")
-	if err := x.header.Err(); err != nil {
-		return nil, err
-	}
+	name, key := x.field("statsName"), x.field("statsKey")
 	flow := findFlow(x.core, name, key)
 	if flow == nil {
 		return x.req.Refuse(remoting.SystemError, "The stats <%s> <%s> not exist", name, key), nil

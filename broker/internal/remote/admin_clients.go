@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
@@ -22,10 +23,7 @@ func appendConnection(text []byte, c clients.Member) []byte {
 }
 
 func consumerConnections(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	name := x.header.Text("consumerGroup")
-	if err := x.header.Err(); err != nil {
-		return nil, err
-	}
+	name := x.field("consumerGroup")
 	g, members := v.Consumers(name)
 	if len(members) == 0 {
 		return x.req.Refuse(remoting.ConsumerNotOnline, "the consumer group[%s] not online", name), nil
@@ -44,28 +42,15 @@ func consumerConnections(_ context.Context, x *call, v *core.View) (*remoting.Co
 }
 
 func appendSubscription(text []byte, topic string, s *clients.Subscription) []byte {
-	kind, tags := "SQL92", []string{}
+	sent := client.Subscription{Topic: topic, Expression: s.Expression, SQL: s.SQL, Codes: slices.Sorted(maps.Keys(s.Filter)), Version: s.Version}
 	if !s.SQL {
-		kind, tags = "TAG", slices.AppendSeq(tags, filter.Tags(s.Expression))
+		sent.Tags = slices.Collect(filter.Tags(s.Expression))
 	}
-	o := fastjson.OpenObject(text)
-	o.Bool("classFilterMode", false)
-	o.B = fastjson.AppendArray(o.Key("codeSet"), slices.Sorted(maps.Keys(s.Filter)), func(text []byte, code int32) []byte {
-		return appendInt(text, int64(code))
-	})
-	o.Text("expressionType", kind)
-	o.Text("subString", s.Expression)
-	o.Int("subVersion", s.Version)
-	o.B = fastjson.AppendArray(o.Key("tagsSet"), tags, fastjson.AppendString)
-	o.Text("topic", topic)
-	return o.Close()
+	return client.AppendSubscription(text, &sent)
 }
 
 func producerConnections(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	name := x.header.Text("producerGroup")
-	if err := x.header.Err(); err != nil {
-		return nil, err
-	}
+	name := x.field("producerGroup")
 	members := v.Producers(name)
 	if len(members) == 0 {
 		return x.req.Refuse(remoting.SystemError, "the producer group[%s] not exist", name), nil

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // readGroup decodes a group's settings.
@@ -91,16 +92,14 @@ func createGroup(ctx context.Context, x *call) (*remoting.Command, error) {
 func createGroupList(ctx context.Context, x *call) (*remoting.Command, error) {
 	var list []*config.Group
 	r := fastjson.NewReader(string(x.req.Body))
-	r.Object(func(key string) {
-		if key == "groupConfigList" {
-			r.Array(func() {
-				g := readGroup(r)
-				list = append(list, g)
-				if g.Name == "" {
-					r.Fail(errors.New("a group has no groupName"))
-				}
-			})
-		}
+	r.Member("groupConfigList", func() {
+		r.Array(func() {
+			g := readGroup(r)
+			list = append(list, g)
+			if g.Name == "" {
+				r.Fail(errors.New("a group has no groupName"))
+			}
+		})
 	})
 	x.invalid = r.End()
 	return x.ok(), x.core.Groups.Save(ctx, &x.who, list)
@@ -120,7 +119,7 @@ func groupConfig(ctx context.Context, x *call) (*remoting.Command, error) {
 func allGroups(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
 	o := fastjson.OpenObject(nil)
 	v.ReadGroups(func(file *config.SubscriptionGroups) {
-		o.B = appendVersion(o.Key("dataVersion"), file.Version)
+		o.B = route.DataVersion{Timestamp: file.Version.Timestamp, Counter: file.Version.Counter}.AppendJSON(o.Key("dataVersion"), false)
 		if file.Forbidden.Len() > 0 {
 			o.B = appendForbidden(o.Key("forbiddenTable"), &file.Forbidden)
 		}
@@ -142,13 +141,6 @@ func appendForbidden(text []byte, forbidden *config.Map[string, *config.Map[stri
 		}
 		o.B = v.Close()
 	}
-	return o.Close()
-}
-
-func appendVersion(text []byte, v *config.DataVersion) []byte {
-	o := fastjson.OpenObject(text)
-	o.Int("counter", v.Counter)
-	o.Int("timestamp", v.Timestamp)
 	return o.Close()
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // resetOffsets moves a group, and sends the new offsets to its members and to the caller.
@@ -39,11 +40,7 @@ func administerGroup(ctx context.Context, x *call) (*remoting.Command, error) {
 	if len(members) > 0 {
 		announceReset(x, &core.ResetRequest{Topic: r.Topic, Group: r.Group, Time: r.Time, Force: true}, core.PositionsOf(&rows[0]), members)
 	}
-	body, err := json.Marshal(rows)
-	if err != nil {
-		return nil, err
-	}
-	return x.body(body)
+	return x.json(rows)
 }
 
 // announceReset sends new offsets to the members of a group, and returns them as a table.
@@ -65,7 +62,7 @@ func announceReset(x *call, r *core.ResetRequest, positions []core.Position, mem
 func encodePositions(x *call, positions []core.Position) (table, list []byte) {
 	byQueue := fastjson.OpenObject(nil)
 	for _, p := range positions {
-		byQueue.B = appendInt(x.queueKey(&byQueue, p.Queue), p.Offset)
+		byQueue.B = appendInt(route.QueueKey(&byQueue, x.named(p.Queue)), p.Offset)
 	}
 	return fmt.Appendf(nil, `{"offsetTable":%s}`, byQueue.Close()), listIn("offsetTable", positions, func(text []byte, p core.Position) []byte {
 		o := fastjson.OpenObject(text)

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 func topicsOfGroup(ctx context.Context, x *call) (*remoting.Command, error) {
@@ -24,18 +25,12 @@ func topicsOfGroup(ctx context.Context, x *call) (*remoting.Command, error) {
 
 // groupsOfTopic lists the groups that subscribe to a topic or have stored offsets for it.
 func groupsOfTopic(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	topic := x.header.Text("topic")
-	if err := x.header.Err(); err != nil {
-		return nil, err
-	}
+	topic := x.field("topic")
 	return x.body(listIn("groupList", v.GroupsOf(topic), fastjson.AppendString))
 }
 
 func consumeStats(ctx context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	group, topic := x.header.Text("consumerGroup"), x.field("topic")
-	if err := x.header.Err(); err != nil {
-		return nil, err
-	}
+	group, topic := x.field("consumerGroup"), x.field("topic")
 	topics := slices.Compact(slices.Sorted(slices.Values(properties.SplitList(x.field("topicList")))))
 	if len(topics) == 0 && strings.TrimSpace(topic) != "" {
 		topics = []string{topic}
@@ -52,7 +47,7 @@ func appendConsumption(x *call, text []byte, c core.Consumption) []byte {
 	o.B = appendDouble(o.Key("consumeTps"), c.PerSecond)
 	table := fastjson.OpenObject(o.Key("offsetTable"))
 	for _, p := range c.Queues {
-		e := fastjson.OpenObject(x.queueKey(&table, p.Queue))
+		e := fastjson.OpenObject(route.QueueKey(&table, x.named(p.Queue)))
 		e.Int("brokerOffset", p.End)
 		e.Int("consumerOffset", p.Offset)
 		e.Int("lastTimestamp", p.Consumed)
@@ -88,10 +83,7 @@ func brokerConsumeStats(ctx context.Context, x *call, v *core.View) (*remoting.C
 }
 
 func consumeTimeSpan(ctx context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	topic, group := x.header.Text("topic"), x.header.Text("group")
-	if err := x.header.Err(); err != nil {
-		return nil, err
-	}
+	topic, group := x.field("topic"), x.field("group")
 	spans, err := v.TimeSpans(ctx, group, topic)
 	if err != nil {
 		return nil, err
@@ -101,7 +93,7 @@ func consumeTimeSpan(ctx context.Context, x *call, v *core.View) (*remoting.Comm
 		o.Int("consumeTimeStamp", s.Consumed)
 		o.Int("delayTime", s.Behind)
 		o.Int("maxTimeStamp", s.Last)
-		o.B = x.appendQueue(o.Key("messageQueue"), s.Queue)
+		o.B = route.AppendQueue(o.Key("messageQueue"), x.named(s.Queue))
 		o.Int("minTimeStamp", s.First)
 		return o.Close()
 	}))

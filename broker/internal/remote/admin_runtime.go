@@ -56,8 +56,7 @@ func runtimeInfo(ctx context.Context, x *call, v *core.View) (*remoting.Command,
 		_, end, _ := v.QueueBounds(ctx, names.Queue{Topic: names.ScheduleTopic, ID: level - 1}) // 0 if it is unknown
 		table[fmt.Sprintf("scheduleMessageOffset_%d", level)] = fmt.Sprintf("%d,%d", offset, end)
 	}
-	resp := x.ok()
-	resp.Body = route.AppendTable(nil, table)
+	resp := x.req.ReplyWith(route.AppendTable(nil, table))
 	listPeers(resp, v)
 	return resp, nil
 }

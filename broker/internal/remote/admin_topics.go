@@ -46,11 +46,8 @@ func topicConfig(_ context.Context, x *call, v *core.View) (*remoting.Command, e
 }
 
 func allTopics(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	body, err := register.Encode(v.Topics(), route.RegistrationForm{Misspelt: x.req.Version < remoting.Version400})
-	if err != nil {
-		return nil, err
-	}
-	return x.body(body)
+	body, err := register.RegistrationOf(v.Topics()).Append(nil, route.RegistrationForm{Misspelt: x.req.Version < remoting.Version400})
+	return x.req.ReplyWith(body), err
 }
 
 func systemTopics(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
@@ -58,10 +55,7 @@ func systemTopics(_ context.Context, x *call, v *core.View) (*remoting.Command, 
 }
 
 func topicStats(ctx context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	topic := x.header.Text("topic")
-	if err := x.header.Err(); err != nil {
-		return nil, err
-	}
+	topic := x.field("topic")
 	queues, err := v.Extents(ctx, topic)
 	if err != nil {
 		return nil, err
@@ -69,7 +63,7 @@ func topicStats(ctx context.Context, x *call, v *core.View) (*remoting.Command, 
 	o := fastjson.OpenObject(nil)
 	table := fastjson.OpenObject(o.Key("offsetTable"))
 	for _, q := range queues {
-		e := fastjson.OpenObject(x.queueKey(&table, q.Queue))
+		e := fastjson.OpenObject(route.QueueKey(&table, x.named(q.Queue)))
 		e.Int("lastUpdateTimestamp", q.Changed)
 		e.Int("maxOffset", q.End)
 		e.Int("minOffset", q.First)

@@ -5,10 +5,11 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // readAssignment decodes the body of a request that asks for an assignment or sets a request mode.
@@ -48,9 +49,9 @@ func assign(ctx context.Context, x *call) (*remoting.Command, error) {
 	if got.Pop {
 		mode = "POP"
 	}
-	return x.body(listIn("messageQueueAssignments", got.Queues, func(text []byte, q meta.BrokerQueue) []byte {
+	return x.body(listIn("messageQueueAssignments", got.Queues, func(text []byte, q network.Queue) []byte {
 		v := fastjson.OpenObject(text)
-		v.B = appendBrokerQueue(v.Key("messageQueue"), q)
+		v.B = route.AppendQueue(v.Key("messageQueue"), q)
 		v.Text("mode", mode)
 		return v.Close()
 	}))

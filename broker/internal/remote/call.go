@@ -114,17 +114,10 @@ func (x *call) ok(fields ...remoting.Field) *remoting.Command {
 }
 
 // body returns a successful response with a body.
-func (x *call) body(body []byte) (*remoting.Command, error) {
-	resp := x.ok()
-	resp.Body = body
-	return resp, nil
-}
+func (x *call) body(body []byte) (*remoting.Command, error) { return x.req.ReplyWith(body), nil }
 
 // json returns a successful response whose body is standard JSON.
 func (x *call) json(v any) (*remoting.Command, error) {
 	body, err := json.Marshal(v)
-	if err != nil {
-		return nil, err
-	}
-	return x.body(body)
+	return x.req.ReplyWith(body), err
 }

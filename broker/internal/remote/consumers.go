@@ -60,10 +60,7 @@ func consumerList(ctx context.Context, x *call) (*remoting.Command, error) {
 	list, err := x.core.Members.List(ctx, &x.who, x.header.Text("consumerGroup"), func(ids []string) []byte {
 		return listIn("consumerIdList", ids, fastjson.AppendString)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return x.body(list)
+	return x.req.ReplyWith(list), err
 }
 
 // checkFilter answers the check of a subscription, which clients request only for SQL92.
@@ -73,10 +70,8 @@ func checkFilter(ctx context.Context, x *call) (*remoting.Command, error) {
 		x.invalid = refusal.BadFilter.Errorf("subscription of %d bytes, at most %d are allowed", size, maxHeartbeat)
 	} else {
 		r := fastjson.NewReader(string(x.req.Body))
-		r.Object(func(key string) {
-			if key == "subscriptionData" {
-				_, s = readSubscription(r)
-			}
+		r.Member("subscriptionData", func() {
+			_, s = readSubscription(r)
 		})
 		x.invalid = cmp.Or(r.End(), s.Err)
 	}

@@ -98,9 +98,7 @@ func (f *Forwarder) enqueue(client string, e *transit) {
 		f.tasks.Go(func() { f.run(client, l) })
 	}
 	l.waiting = append(l.waiting, e)
-	if len(l.added) == 0 {
-		l.added <- struct{}{}
-	}
+	wait.Signal(l.added)
 }
 
 // run serves a lane until it is idle. After electionWait without a leader, each request gets only one attempt.
@@ -124,11 +122,7 @@ func (f *Forwarder) run(client string, l *lane) {
 
 // next waits for the requests of a lane. If none come, it removes the lane.
 func (f *Forwarder) next(client string, l *lane) (list []*transit) {
-	select {
-	case <-l.added:
-	case <-time.After(laneIdle):
-	case <-f.ctx.Done():
-	}
+	wait.Until(f.ctx, l.added, laneIdle)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(l.added) > 0 {

@@ -69,10 +69,8 @@ func readHeartbeat(body []byte) (core.Heartbeat, error) {
 }
 
 func readProducer(r *fastjson.Reader) (group string) {
-	r.Object(func(key string) {
-		if key == "groupName" {
-			group = r.Text()
-		}
+	r.Member("groupName", func() {
+		group = r.Text()
 	})
 	return group
 }

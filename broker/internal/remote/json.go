@@ -5,31 +5,14 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/network"
 )
 
-// appendQueue appends the JSON of a Java MessageQueue of this broker.
-func (x *call) appendQueue(text []byte, q names.Queue) []byte {
-	return appendBrokerQueue(text, meta.BrokerQueue{Queue: q, Broker: x.core.Settings().Name})
-}
-
-func appendBrokerQueue(text []byte, q meta.BrokerQueue) []byte {
-	return route.AppendQueue(text, network.Queue{Topic: q.Topic, BrokerName: q.Broker, QueueID: q.ID})
-}
-
-func readQueue(r *fastjson.Reader) meta.BrokerQueue {
-	q := route.ReadQueue(r)
-	return meta.BrokerQueue{Topic: q.Topic, ID: q.QueueID, Broker: q.BrokerName}
-}
-
-// queueKey begins a member of an object whose keys are MessageQueue objects, as the Java tools expect.
-func (x *call) queueKey(o *fastjson.Object, q names.Queue) []byte {
-	o.Comma()
-	return append(x.appendQueue(o.B, q), ':')
+// named adds the broker's name to a queue.
+func (x *call) named(q names.Queue) network.Queue {
+	return network.Queue{Topic: q.Topic, BrokerName: x.core.Settings().Name, QueueID: q.ID}
 }
 
 // listIn returns an object whose only member is a list.

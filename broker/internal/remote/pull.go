@@ -10,13 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// Bits of a pull's system flag.
-const (
-	pullCommits   = 1
-	pullMayWait   = 2
-	pullSubscribe = 4
-)
-
 // answerHeader is an upper bound for the header of a pull response, in bytes.
 const answerHeader = 1 << 10
 
@@ -30,11 +23,11 @@ func readPull(x *call) core.PullRequest {
 		p.MaxBytes = min(p.MaxBytes, most)
 	}
 	flags, commit, wait := f.Int32("sysFlag"), f.OptInt64("commitOffset", -1), f.OptInt64("suspendTimeoutMillis", 0)
-	p.Commits, p.CommitOffset, p.Version = flags&pullCommits != 0 && commit >= 0, commit, f.OptInt64("subVersion", 0)
-	if flags&pullMayWait != 0 {
+	p.Commits, p.CommitOffset, p.Version = flags&remoting.PullCommits != 0 && commit >= 0, commit, f.OptInt64("subVersion", 0)
+	if flags&remoting.PullMayWait != 0 {
 		p.Wait = time.Duration(min(max(wait, 0), core.MaxWait.Milliseconds())) * time.Millisecond
 	}
-	if flags&pullSubscribe != 0 {
+	if flags&remoting.PullSubscribe != 0 {
 		p.OwnFilter, p.SQL, p.Expression = true, x.filtersBySQL("expressionType"), x.field("subscription")
 	}
 	return p

@@ -40,10 +40,7 @@ func queryMessage(ctx context.Context, x *call) (*remoting.Command, error) {
 
 func viewMessage(ctx context.Context, x *call) (*remoting.Command, error) {
 	record, err := x.core.Reads.Record(ctx, &x.who, x.field("topic"), x.header.Int64("offset"))
-	if err != nil {
-		return nil, err
-	}
-	return x.body(record)
+	return x.req.ReplyWith(record), err
 }
 
 func queueUnits(ctx context.Context, x *call) (*remoting.Command, error) {

@@ -85,7 +85,7 @@ var routes = map[int32]routing{
 	remoting.GetTopicConfig:            {handle: status(topicConfig)},
 	remoting.GetAllTopicConfig:         {handle: status(allTopics)},
 	remoting.GetSystemTopicsFromBroker: {handle: status(systemTopics)},
-	remoting.GetTopicStats:             {handle: status(topicStats)},
+	remoting.GetTopicStats:             {handle: status(topicStats, "topic")},
 
 	// Groups.
 	remoting.CreateSubscriptionGroup:  {handle: createGroup, follower: remoting.SystemError},
@@ -102,14 +102,14 @@ var routes = map[int32]routing{
 	remoting.CloneGroupOffset:       {handle: cloneOffsets},
 	remoting.QueryCorrectionOffset:  {handle: correctionOffsets},
 	remoting.QueryTopicsByConsumer:  {handle: topicsOfGroup},
-	remoting.QueryTopicConsumeByWho: {handle: status(groupsOfTopic)},
-	remoting.GetConsumeStats:        {handle: status(consumeStats)},
+	remoting.QueryTopicConsumeByWho: {handle: status(groupsOfTopic, "topic")},
+	remoting.GetConsumeStats:        {handle: status(consumeStats, "consumerGroup")},
 	remoting.GetBrokerConsumeStats:  {handle: status(brokerConsumeStats)},
-	remoting.QueryConsumeTimeSpan:   {handle: status(consumeTimeSpan)},
+	remoting.QueryConsumeTimeSpan:   {handle: status(consumeTimeSpan, "topic", "group")},
 
 	// Connected clients.
-	remoting.GetConsumerConnections: {handle: status(consumerConnections), miss: remoting.ConsumerNotOnline},
-	remoting.GetProducerConnections: {handle: status(producerConnections), miss: remoting.SystemError},
+	remoting.GetConsumerConnections: {handle: status(consumerConnections, "consumerGroup"), miss: remoting.ConsumerNotOnline},
+	remoting.GetProducerConnections: {handle: status(producerConnections, "producerGroup"), miss: remoting.SystemError},
 	remoting.GetAllProducers:        {handle: status(allProducers)},
 	remoting.QuerySubscription:      {handle: groupSubscription},
 	remoting.InvokeConsumerStatus:   {handle: consumerStatus},
@@ -120,7 +120,7 @@ var routes = map[int32]routing{
 	remoting.UpdateBrokerConfig:   {handle: updateConfig, toLeader: true},
 	remoting.GetBrokerConfig:      {handle: status(getConfig)},
 	remoting.GetBrokerRuntimeInfo: {handle: status(runtimeInfo)},
-	remoting.ViewBrokerStats:      {handle: status(viewStats), miss: remoting.SystemError},
+	remoting.ViewBrokerStats:      {handle: status(viewStats, "statsName", "statsKey"), miss: remoting.SystemError},
 	remoting.CleanExpiredQueues:   {handle: expire, toLeader: true},
 	remoting.CleanUnusedTopic:     {handle: expire, toLeader: true},
 	remoting.DeleteExpiredLog:     {handle: expire, toLeader: true},
@@ -173,9 +173,11 @@ func unsupported(req *remoting.Command) *remoting.Command {
 // Codes returns the codes of all supported requests in ascending order.
 func Codes() []int32 { return slices.Sorted(maps.Keys(routes)) }
 
-// status returns the handler of a request that only reads the broker's status. The function checks the header itself.
-func status(read func(context.Context, *call, *core.View) (*remoting.Command, error)) handler {
+// status returns the handler of a request that only reads the broker's status. The core refuses it if a required field is
+// missing. The function checks any other field itself.
+func status(read func(context.Context, *call, *core.View) (*remoting.Command, error), required ...string) handler {
 	return func(ctx context.Context, x *call) (*remoting.Command, error) {
+		x.header.Require(required...)
 		v, err := x.core.Admin.View(ctx, &x.who, x.subject())
 		if err != nil {
 			return nil, err

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // Bounds of one request.
@@ -26,7 +27,7 @@ func readLocks(body []byte) (core.LockRequest, error) {
 		case "clientId":
 			l.Client = r.Text()
 		case "mqSet":
-			r.Array(func() { l.Queues = append(l.Queues, readQueue(r)) })
+			r.Array(func() { l.Queues = append(l.Queues, route.ReadQueue(r)) })
 		}
 	})
 	if err := r.End(); err != nil {
@@ -43,10 +44,7 @@ func lock(ctx context.Context, x *call) (*remoting.Command, error) {
 	var l core.LockRequest
 	l, x.invalid = readLocks(x.req.Body)
 	got, err := x.core.Members.Lock(ctx, &x.who, &l)
-	if err != nil {
-		return nil, err
-	}
-	return x.body(listIn("lockOKMQSet", got, appendBrokerQueue))
+	return x.req.ReplyWith(listIn("lockOKMQSet", got, route.AppendQueue)), err
 }
 
 func unlock(ctx context.Context, x *call) (*remoting.Command, error) {

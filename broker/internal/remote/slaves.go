@@ -86,19 +86,13 @@ func allDelayOffsets(_ context.Context, x *call, v *core.View) (*remoting.Comman
 		}
 	}
 	text, err := config.Text(&table)
-	if err != nil {
-		return nil, err
-	}
-	return x.body(bytes.Join(bytes.Fields(text), nil))
+	return x.req.ReplyWith(bytes.Join(bytes.Fields(text), nil)), err
 }
 
 // allRequestModes is polled by 5.x slaves. The table is empty, because every group pulls.
 func allRequestModes(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
 	text, err := v.RequestModes()
-	if err != nil {
-		return nil, err
-	}
-	return x.body(text)
+	return x.req.ReplyWith(text), err
 }
 
 // timerCheckpoint is polled by 5.x slaves. It reports the checkpoint that the store keeps for RocketMQ, or zeros.

@@ -4,6 +4,7 @@ package waiting
 import (
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
@@ -102,10 +103,7 @@ func (r *Room) Queued(topic []byte, queueID int32, offset, tagsCode int64) {
 			if offset < w.wish.From || !w.wish.Tags.Matches(tagsCode) {
 				continue
 			}
-			select {
-			case w.wake <- struct{}{}:
-			default:
-			}
+			wait.Signal(w.wake)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
-	"github.com/rocketstore/rocketstore/network"
 )
 
 // Send carries out a request on each master that the name servers know, or on those of one cluster or broker name.
@@ -68,16 +67,11 @@ func sendTo(ctx context.Context, c *client.Client, addr string, r *Request, rema
 		return nil, err
 	}
 	resp, err := c.Do(ctx, addr, req)
-	if hasCode(err, remoting.RequestCodeNotSupported) {
+	if client.HasCode(err, remoting.RequestCodeNotSupported) {
 		return (&rocketMQ{c, addr, r, remark}).run(ctx)
 	}
 	if err == nil {
 		err = json.Unmarshal(resp.Body, &rows)
 	}
 	return rows, err
-}
-
-func hasCode(err error, code int32) bool {
-	refusal, ok := errors.AsType[*network.BrokerError](err)
-	return ok && refusal.Code == code
 }

@@ -137,7 +137,7 @@ func (b *rocketMQ) reset(ctx context.Context, row *Row) error {
 		}
 		return err
 	}
-	if _, online := b.ask(ctx, remoting.GetConsumerConnections, remoting.String("consumerGroup", b.Group)); !hasCode(online, remoting.ConsumerNotOnline) {
+	if _, online := b.ask(ctx, remoting.GetConsumerConnections, remoting.String("consumerGroup", b.Group)); !client.HasCode(online, remoting.ConsumerNotOnline) {
 		return err
 	}
 	for _, m := range row.Moves {
@@ -154,12 +154,6 @@ func (b *rocketMQ) target(ctx context.Context, q Queue) (int64, error) {
 	if b.Time == End {
 		return q.End, nil
 	}
-	resp, err := b.ask(ctx, remoting.SearchOffsetByTimestamp,
-		remoting.String("topic", b.Topic), remoting.Int("queueId", int64(q.ID)), remoting.Int("timestamp", b.Time))
-	if err != nil {
-		return 0, err
-	}
-	fields := resp.Fields.Reader()
-	offset := fields.Int64("offset")
-	return offset, fields.Err()
+	return client.OffsetOf(b.ask(ctx, remoting.SearchOffsetByTimestamp,
+		remoting.String("topic", b.Topic), remoting.Int("queueId", int64(q.ID)), remoting.Int("timestamp", b.Time)))
 }

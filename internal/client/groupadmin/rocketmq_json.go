@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // settings is a group as RocketMQ has described it.
@@ -16,10 +17,7 @@ type settings struct {
 // decodeGroups reads a table of groups. It drops the attributes, because an update must name only their changes.
 func decodeGroups(body []byte) (map[string]settings, error) {
 	all, r := map[string]settings{}, fastjson.NewReader(string(body))
-	r.Object(func(key string) {
-		if key != "subscriptionGroupTable" {
-			return
-		}
+	r.Member("subscriptionGroupTable", func() {
 		r.Object(func(name string) {
 			var g settings
 			r.Object(func(member string) {
@@ -47,32 +45,16 @@ func (g *settings) encode() []byte {
 // decodeOffsets reads a table whose keys are queues. A value is a group's progress, or just its offset.
 func decodeOffsets(body []byte) (map[names.Queue]Queue, error) {
 	all, r := map[names.Queue]Queue{}, fastjson.NewReader(string(body))
-	r.Object(func(key string) {
-		if key != "offsetTable" {
-			return
-		}
+	r.Member("offsetTable", func() {
 		r.Object(func(key string) {
-			name, err := decodeQueue(key)
+			q, err := route.ParseQueue(key)
 			if err != nil {
 				r.Fail(err)
 			}
-			all[name] = readProgress(r, name.ID)
+			all[names.Queue{Topic: q.Topic, ID: q.QueueID}] = readProgress(r, q.QueueID)
 		})
 	})
 	return all, r.End()
-}
-
-func decodeQueue(text string) (q names.Queue, _ error) {
-	r := fastjson.NewReader(text)
-	r.Object(func(key string) {
-		switch key {
-		case "topic":
-			q.Topic = r.Text()
-		case "queueId":
-			q.ID = r.Int32()
-		}
-	})
-	return q, r.End()
 }
 
 func readProgress(r *fastjson.Reader, id int32) Queue {

@@ -147,6 +147,15 @@ func (r *Reader) Object(member func(key string)) {
 	r.depth--
 }
 
+// Member is [Reader.Object] for an object of which only one member matters. It calls read before that member's value.
+func (r *Reader) Member(name string, read func()) {
+	r.Object(func(key string) {
+		if key == name {
+			read()
+		}
+	})
+}
+
 // Array reads an array and calls element before each of its values, like [Reader.Object].
 func (r *Reader) Array(element func()) {
 	if r.Null() {

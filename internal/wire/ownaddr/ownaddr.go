@@ -1,5 +1,5 @@
-// Package ownaddr waits for a server's own DNS name. In Kubernetes, a pod starts before its name exists, or while the name
-// still leads to the previous pod.
+// Package ownaddr finds this machine's addresses, and waits for a server's own DNS name. In Kubernetes, a pod starts before
+// its name exists, or while the name still leads to the previous pod.
 package ownaddr
 
 import (
@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,3 +63,26 @@ func Bindable(ctx context.Context, host string) (string, error) {
 	}
 	return "", fmt.Errorf("%s: %w: %w", host, ErrNotYet, err)
 }
+
+// localAddresses returns the addresses of this machine, or none if the system does not list them.
+func localAddresses() (ips []netip.Addr) {
+	addrs, _ := net.InterfaceAddrs()
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			ips = append(ips, p.Addr())
+		}
+	}
+	return ips
+}
+
+// Preferred returns the first address that other machines may reach, preferably IPv4, or else 127.0.0.1.
+func Preferred() netip.Addr {
+	ips := slices.DeleteFunc(localAddresses(), func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() })
+	if len(ips) == 0 {
+		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	}
+	return ips[max(slices.IndexFunc(ips, netip.Addr.Is4), 0)]
+}
+
+// IsLocal reports whether ip belongs to this machine.
+func IsLocal(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(localAddresses(), ip) }

@@ -7,11 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
+	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 var (
@@ -120,3 +124,25 @@ func (c conn) Read(b []byte) (int, error) {
 
 // Close sends no closing alert, which could block for seconds. The protocols above state the length of each frame.
 func (c conn) Close() error { return c.NetConn().Close() }
+
+// AcceptAll passes each connection of l to serve, until l is closed. After a failure, it logs the warning and waits a second.
+func AcceptAll(ctx context.Context, l net.Listener, log *slog.Logger, warning string, serve func(net.Conn)) {
+	for {
+		conn, err := l.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil:
+			log.Warn(warning, "err", err)
+			wait.For(ctx, time.Second)
+		default:
+			serve(conn)
+		}
+	}
+}
+
+// Allows returns the IP address of a TCP caller, and reports whether it is in one of the networks. An empty list allows all.
+func Allows(networks []netip.Prefix, conn net.Conn) (ip netip.Addr, ok bool) {
+	ip = conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
+	return ip, len(networks) == 0 || slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(ip) })
+}

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
@@ -25,22 +26,13 @@ func appendTexts(b []byte, texts []string) []byte {
 	return fastjson.AppendArray(b, texts, fastjson.AppendString)
 }
 
-// appendMap appends a map as an object, sorted by key.
-func appendMap[T any](b []byte, m map[string]T, value func(b []byte, v T) []byte) []byte {
+// AppendMap appends a map as an object, sorted by key.
+func AppendMap[T any](b []byte, m map[string]T, value func(b []byte, v T) []byte) []byte {
 	o := fastjson.OpenObject(b)
-	for _, k := range sortedKeys(m) {
+	for _, k := range slices.Sorted(maps.Keys(m)) {
 		o.B = value(o.Key(k), m[k])
 	}
 	return o.Close()
-}
-
-func sortedKeys[T any](m map[string]T) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 // readTexts reads an array of strings.

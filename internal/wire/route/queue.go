@@ -58,6 +58,12 @@ func AppendQueue(b []byte, q network.Queue) []byte {
 	return append(b, '}')
 }
 
+// QueueKey is [fastjson.Object.Key] for a member whose key is a queue, which fastjson writes as an object.
+func QueueKey(o *fastjson.Object, q network.Queue) []byte {
+	o.Comma()
+	return append(AppendQueue(o.B, q), ':')
+}
+
 // ReadQueue reads the form of [AppendQueue].
 func ReadQueue(r *fastjson.Reader) (q network.Queue) {
 	r.Object(func(key string) {
@@ -96,12 +102,9 @@ func AppendOffsets(b []byte, offsets map[network.Queue]int64) []byte {
 func ParseOffsets(b []byte) (map[network.Queue]int64, error) {
 	offsets := map[network.Queue]int64{}
 	r := fastjson.NewFileReader(b)
-	r.Object(func(key string) {
-		if key != "offsetTable" {
-			return
-		}
+	r.Member("offsetTable", func() {
 		r.Object(func(key string) {
-			q, err := parseQueue(key)
+			q, err := ParseQueue(key)
 			if err != nil {
 				r.Fail(err)
 				return
@@ -114,8 +117,8 @@ func ParseOffsets(b []byte) (map[network.Queue]int64, error) {
 	return offsets, r.End()
 }
 
-// parseQueue reads a queue in its JSON form.
-func parseQueue(text string) (network.Queue, error) {
+// ParseQueue reads a queue that is the key of a member.
+func ParseQueue(text string) (network.Queue, error) {
 	r := fastjson.NewReader(text)
 	q := ReadQueue(r)
 	return q, r.End()

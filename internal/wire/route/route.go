@@ -153,7 +153,7 @@ type Topic struct {
 func (t *Topic) AppendJSON(b []byte, f Form) []byte {
 	o := fastjson.OpenObject(b)
 	o.B = fastjson.AppendArray(o.Key("brokerDatas"), t.Brokers, func(b []byte, d BrokerData) []byte { return d.appendJSON(b, f) })
-	o.B = appendMap(o.Key("filterServerTable"), t.FilterServers, appendTexts)
+	o.B = AppendMap(o.Key("filterServerTable"), t.FilterServers, appendTexts)
 	if t.OrderConf != "" {
 		o.Text("orderTopicConf", t.OrderConf)
 	}
@@ -192,8 +192,8 @@ type Cluster struct {
 // AppendJSON appends the cluster.
 func (c *Cluster) AppendJSON(b []byte, f Form) []byte {
 	o := fastjson.OpenObject(b)
-	o.B = appendMap(o.Key("brokerAddrTable"), c.Brokers, func(b []byte, d BrokerData) []byte { return d.appendJSON(b, f) })
-	o.B = appendMap(o.Key("clusterAddrTable"), c.Clusters, appendTexts)
+	o.B = AppendMap(o.Key("brokerAddrTable"), c.Brokers, func(b []byte, d BrokerData) []byte { return d.appendJSON(b, f) })
+	o.B = AppendMap(o.Key("clusterAddrTable"), c.Clusters, appendTexts)
 	return o.Close()
 }
 
@@ -216,12 +216,12 @@ func ParseCluster(b []byte) (*Cluster, error) {
 
 // AppendMemberGroup appends the answer to GET_BROKER_MEMBER_GROUP: the brokers with one name.
 func AppendMemberGroup(b []byte, d *BrokerData, f Form) []byte {
-	group := fastjson.OpenObject(nil)
+	o := fastjson.OpenObject(b)
+	group := fastjson.OpenObject(o.Key("brokerMemberGroup"))
 	group.B = appendAddrs(group.Key("brokerAddrs"), d.Addrs, f)
 	group.Text("brokerName", d.BrokerName)
 	group.Text("cluster", d.Cluster)
-	o := fastjson.OpenObject(b)
-	o.B = append(o.Key("brokerMemberGroup"), group.Close()...)
+	o.B = group.Close()
 	return o.Close()
 }
 
@@ -245,17 +245,15 @@ func (l *TopicList) AppendJSON(b []byte) []byte {
 // AppendTable appends a KVTable.
 func AppendTable(b []byte, table map[string]string) []byte {
 	o := fastjson.OpenObject(b)
-	o.B = appendMap(o.Key("table"), table, fastjson.AppendString)
+	o.B = AppendMap(o.Key("table"), table, fastjson.AppendString)
 	return o.Close()
 }
 
 // ParseTable reads a KVTable. An error matches fastjson.ErrSyntax.
 func ParseTable(b []byte) (map[string]string, error) {
 	r, table := fastjson.NewReader(string(b)), map[string]string{}
-	r.Object(func(key string) {
-		if key == "table" {
-			r.Object(func(name string) { table[strings.Clone(name)] = r.Clone() })
-		}
+	r.Member("table", func() {
+		r.Object(func(name string) { table[strings.Clone(name)] = r.Clone() })
 	})
 	if err := r.End(); err != nil {
 		return nil, err

@@ -69,7 +69,7 @@ func defaultTopicConfig(name string) TopicConfig {
 func (t *TopicConfig) AppendJSON(b []byte) []byte {
 	o := fastjson.OpenObject(b)
 	if t.Attributes != nil {
-		o.B = appendMap(o.Key("attributes"), t.Attributes, fastjson.AppendString)
+		o.B = AppendMap(o.Key("attributes"), t.Attributes, fastjson.AppendString)
 	}
 	o.Bool("order", t.Order)
 	o.Int("perm", int64(t.Perm))
@@ -128,7 +128,7 @@ func (t *TopicConfig) appendText(b []byte) []byte {
 	}
 	b = append(b, t.FilterType...)
 	if t.Attributes != nil {
-		b = appendMap(append(b, ' '), t.Attributes, fastjson.AppendString)
+		b = AppendMap(append(b, ' '), t.Attributes, fastjson.AppendString)
 	}
 	return b
 }
@@ -160,10 +160,8 @@ func parseTopicText(s string) (TopicConfig, error) {
 // ParseTopicConfigList reads the body of a request to create several topics. An error matches fastjson.ErrSyntax.
 func ParseTopicConfigList(b []byte) (list []TopicConfig, err error) {
 	r := fastjson.NewReader(string(b))
-	r.Object(func(key string) {
-		if key == "topicConfigList" {
-			r.Array(func() { list = append(list, readTopicConfig(r, "")) })
-		}
+	r.Member("topicConfigList", func() {
+		r.Array(func() { list = append(list, readTopicConfig(r, "")) })
 	})
 	return list, r.End()
 }
