@@ -209,7 +209,7 @@ func ExampleAppendFrame() {
 	// 105 TopicA <nil>
 }
 
-func ExampleCredentials_Sign() {
+func ExampleSign() {
 	req := remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", "TopicA"))
 	remoting.Sign(req, &network.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"})
 	fmt.Println(remoting.Verify(req, func(string) (string, bool) { return "12345678", true }))

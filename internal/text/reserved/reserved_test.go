@@ -51,6 +51,10 @@ func TestEveryPropertyHasARow(t *testing.T) {
 		}
 		return nil
 	}))
+	for _, name := range regexp.MustCompile(`= "(\w+)"`).FindAllStringSubmatch(read(t, "internal/text/property/property.go"), -1) {
+		found[name[1]] = true
+		require.True(t, hasRow(name[1]), "add the property %s to the table", name[1])
+	}
 	require.Subset(t, slices.Collect(maps.Keys(found)), message.SystemProperties())
 	for _, name := range regexp.MustCompile(`"([A-Z_1][A-Z_]+[A-Z])",`).FindAllStringSubmatch(read(t, "message/header.go"), -1) {
 		require.True(t, hasRow(name[1]), name[1])
