@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -60,7 +61,7 @@ func printUnfinished(ctx context.Context, dir *inspect.Dir) error {
 
 func ExampleDir_Log() {
 	path := makeStore()
-	defer os.RemoveAll(path)
+	defer func() { check(os.RemoveAll(path)) }()
 	check(printMessages(context.Background(), path))
 	// Output:
 	// 0 one coffee
@@ -69,7 +70,7 @@ func ExampleDir_Log() {
 
 func ExampleDir_Find() {
 	path := makeStore()
-	defer os.RemoveAll(path)
+	defer func() { check(os.RemoveAll(path)) }()
 	for record, err := range must(inspect.OpenDir(path, nil)).Find(context.Background(), inspect.Filter{Key: "order-2"}, nil) {
 		check(err)
 		fmt.Println(string(must(inspect.PlainBody(&record.Record))))
@@ -79,7 +80,7 @@ func ExampleDir_Find() {
 
 func ExampleDir_Check() {
 	path := makeStore()
-	defer os.RemoveAll(path)
+	defer func() { check(os.RemoveAll(path)) }()
 	segment := must(os.OpenFile(path+"/commitlog/00000000000000000000", os.O_WRONLY, 0))
 	must(segment.WriteAt([]byte("X"), 90)) // in the first body
 	check(segment.Close())
@@ -92,7 +93,7 @@ func ExampleDir_Check() {
 
 func ExampleDir_Transactions() {
 	path := makeStore()
-	defer os.RemoveAll(path)
+	defer func() { check(os.RemoveAll(path)) }()
 	for t, err := range must(inspect.Open(os.DirFS(path))).Transactions(context.Background(), nil) {
 		check(err)
 		fmt.Println(t.Group, t.Topic, t.Open())
@@ -102,7 +103,7 @@ func ExampleDir_Transactions() {
 
 func ExampleDir_Pending() {
 	path := makeStore()
-	defer os.RemoveAll(path)
+	defer func() { check(os.RemoveAll(path)) }()
 	check(printUnfinished(context.Background(), must(inspect.OpenDir(path, nil))))
 	// Output:
 	// timer Reminders ask for a review
@@ -113,7 +114,7 @@ func ExampleDir_Pending() {
 func makeStore() string {
 	ctx, path := context.Background(), must(os.MkdirTemp("", "example"))
 	store := must(rocketstore.Open(path, &rocketstore.Options{SegmentSize: 1 << 20, IndexSlots: 64, IndexEntries: 256}))
-	tomorrow := fmt.Sprint(time.Now().Add(24 * time.Hour).UnixMilli())
+	tomorrow := strconv.FormatInt(time.Now().Add(24*time.Hour).UnixMilli(), 10)
 	for _, m := range []*message.Message{
 		{Topic: "Orders", Body: []byte("one coffee"), Properties: must(message.NewProperties("KEYS", "order-1"))},
 		{Topic: "Orders", Body: []byte("two teas"), Properties: must(message.NewProperties("KEYS", "order-2"))},

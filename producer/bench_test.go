@@ -42,7 +42,7 @@ func TestTracingASendMakesOneRecord(t *testing.T) {
 			t.Error("not traced")
 		}
 	})
-	require.Equal(t, 1.0, n, "the list of one record")
+	require.InDelta(t, 1, n, 0, "the list of one record")
 }
 
 // tcpBroker starts a name server and a broker that responds at once, so that benchmarks measure only the producer.

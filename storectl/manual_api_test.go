@@ -178,13 +178,14 @@ func (a *api) check(sources map[string]string) (scope *types.Scope, errs []strin
 
 // withImports turns declarations into a file that imports the packages which they name.
 func (a *api) withImports(code string) string {
-	head := "package main\n"
+	var head strings.Builder
+	head.WriteString("package main\n")
 	for name, full := range a.byName {
 		if strings.Contains(code, name+".") {
-			head += fmt.Sprintf("import %q\n", full)
+			fmt.Fprintf(&head, "import %q\n", full)
 		}
 	}
-	return head + code
+	return head.String() + code
 }
 
 // checkExamples type-checks the programs in examples/, and keeps their source and that of the Example functions.

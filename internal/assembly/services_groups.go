@@ -27,8 +27,15 @@ func (s groupsStore) Span(k names.Queue) backlog.Span {
 }
 
 func (s groupsStore) StoreTime(_ context.Context, k names.Queue, from int64) int64 {
-	for e := range s.Entries(k, from) {
-		return e.Record.StoreTimestamp // an unreadable message has no age
+	const mostFillers = 800
+	q := s.queues.Lookup(k.Topic, k.ID)
+	_, end := s.Stored(q)
+	for at, tries := from, 0; at < end && tries < mostFillers; tries++ {
+		e, found, err := s.CopyNext(q, at, end, &ReadAhead{})
+		if found || err != nil {
+			return e.Record.StoreTimestamp // an unreadable message has no age
+		}
+		at = e.Offset + 1
 	}
 	return 0
 }

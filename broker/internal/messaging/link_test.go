@@ -225,7 +225,7 @@ func TestAnImpostorCanOnlyRepeatTheRecallThatItGets(t *testing.T) {
 	go func() { _ = impostor.Serve(l) }()
 	defer impostor.Stop()
 	b, owner := newBroker(t, withAdminOnly), newBroker(t, withAdminOnly, func(b *testBroker) { b.config.Settings.Name = "owner" })
-	b.service.opts.Routing.Sites = func(context.Context, string) ([]meta.Site, error) {
+	b.service.opts.Sites = func(context.Context, string) ([]meta.Site, error) {
 		return []meta.Site{{Broker: "owner", Endpoints: []meta.Endpoint{{Host: "127.0.0.1", Port: uint16(l.Addr().(*net.TCPAddr).Port)}}}}, nil
 	}
 	m := newMessage("DELAY", "1")

@@ -121,11 +121,11 @@ func (s *Service) locate(ctx context.Context, x *call, topic *pb.Resource, used 
 // of a message group by its position. For this broker, its own table outranks the name servers.
 func (s *Service) sitesOf(ctx context.Context, x *call) ([]meta.Site, core.Location, error) {
 	others := sync.OnceValues(func() ([]meta.Site, error) {
-		all, err := s.opts.Routing.Sites(ctx, x.topic)
+		all, err := s.opts.Sites(ctx, x.topic)
 		return slices.DeleteFunc(slices.Clone(all), func(site meta.Site) bool { return site.Broker == s.core.Settings().Name }), err
 	})
 	r := &core.LocateRequest{Topic: x.topic, Group: x.group}
-	if s.opts.Routing.AutoTopics {
+	if s.opts.AutoTopics {
 		r.Create = func() bool {
 			sites, err := others()
 			return len(sites) == 0 && err == nil
@@ -154,7 +154,7 @@ func (s *Service) typesOf(attribute string) []pb.MessageType {
 	if t := pb.MessageType_value[attribute]; t != 0 {
 		return []pb.MessageType{pb.MessageType(t)}
 	}
-	if attribute == "" && !s.opts.Routing.AutoTopics {
+	if attribute == "" && !s.opts.AutoTopics {
 		return []pb.MessageType{pb.MessageType_NORMAL}
 	}
 	return []pb.MessageType{pb.MessageType_NORMAL, pb.MessageType_FIFO, pb.MessageType_DELAY, pb.MessageType_TRANSACTION}

@@ -40,7 +40,7 @@ func (s *Service) recallAtOwner(ctx context.Context, x *call, req *pb.RecallMess
 		return "", refusal.Denied.Errorf("the signature belongs to another recall")
 	}
 	h, err := convention.ParseRecallHandle(req.GetRecallHandle())
-	if err != nil || h.Broker == s.core.Settings().Name || s.opts.Routing.Sites == nil || p.passedOn != "" {
+	if err != nil || h.Broker == s.core.Settings().Name || s.opts.Sites == nil || p.passedOn != "" {
 		return s.core.Sends.Recall(ctx, &x.who, x.topic, req.GetRecallHandle())
 	}
 	if err := s.core.Sends.MayRecall(ctx, &x.who, x.topic); err != nil {
@@ -50,7 +50,7 @@ func (s *Service) recallAtOwner(ctx context.Context, x *call, req *pb.RecallMess
 		return "", refusal.Busy.Errorf("%d recalls are on their way to other brokers: try again", maxPassedOn)
 	}
 	defer s.cluster.recalls.Give(x.who.Owner(), 1)
-	sites, err := s.opts.Routing.Sites(ctx, x.topic)
+	sites, err := s.opts.Sites(ctx, x.topic)
 	if err != nil {
 		return "", refusal.Unavailable.Errorf("recall failed, cannot find the broker %.127q: %v", h.Broker, err)
 	}
@@ -78,7 +78,7 @@ func digestOf(req *pb.RecallMessageRequest) string {
 // passRecall repeats a request at another broker. Anyone can register as that broker, so it never gets the client's signature.
 func (s *Service) passRecall(ctx context.Context, to meta.Endpoint, req *pb.RecallMessageRequest) (*pb.RecallMessageResponse, error) {
 	transport := insecure.NewCredentials()
-	if config := s.opts.Routing.ClientTLS; config != nil {
+	if config := s.opts.ClientTLS; config != nil {
 		transport = credentials.NewTLS(config)
 	} else if to.TLS {
 		transport = credentials.NewTLS(&tls.Config{InsecureSkipVerify: true}) // no trusted certificates are configured

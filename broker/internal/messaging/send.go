@@ -140,7 +140,7 @@ func (s *Service) store(ctx context.Context, x *call, r *core.SendRequest, messa
 	if r.Batch {
 		x.code, count = remoting.SendBatchMessage, len(messages)
 	}
-	r.MixedByDefault = s.opts.Routing.AutoTopics
+	r.MixedByDefault = s.opts.AutoTopics
 	sent, err := s.core.Sends.Send(ctx, &x.who, r)
 	if err != nil {
 		return nil, err

@@ -198,7 +198,7 @@ func (s *survey) units(ctx context.Context) error {
 	for u := range finding.Readable(ctx, derive.QueueDir, s.dir.Queues(ctx, read.QueueFilter{}, s.report), s.report) {
 		s.unit(&u)
 	}
-	for range finding.Readable(ctx, derive.ExtensionDir, s.dir.Extensions(ctx, read.QueueFilter{}, s.report), s.report) { //nolint:revive // only the findings count
+	for range finding.Readable(ctx, derive.ExtensionDir, s.dir.Extensions(ctx, read.QueueFilter{}, s.report), s.report) { // only the findings count
 	}
 	return ctx.Err()
 }

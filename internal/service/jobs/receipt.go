@@ -56,7 +56,7 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 
 // leaseOf is Find without a wait. The caller holds mu.
 func (g *Group) leaseOf(q *Queue, r Receipt) (Lease, error) {
-	at := board.Position{QueueKey: pops.QueueKey{From: pops.From(r.Source), ID: r.QueueID}, Offset: r.Offset}
+	at := board.Position{From: pops.From(r.Source), ID: r.QueueID, Offset: r.Offset}
 	gq, j := g.ByKey[at.QueueKey], g.Parked[at]
 	if gq != nil && gq.Jobs[r.Offset] != nil {
 		j = gq.Jobs[r.Offset]

@@ -37,7 +37,7 @@ func sealOf(k pops.Key) [sealSize]byte {
 
 // Ticket returns the text that names the attempt. The request must have been Resumable.
 func (d *Delivery) Ticket() [TicketSize]byte {
-	at := board.Position{QueueKey: pops.QueueKey{From: d.source, ID: d.queueID}, Offset: d.offset}
+	at := board.Position{From: d.source, ID: d.queueID, Offset: d.offset}
 	return ticket{at, d.Original().ID(), d.since, uint32(d.Attempt), d.queue.seal}.text()
 }
 

@@ -27,3 +27,9 @@ func TestTheRootCompilesOnlyFourOutsideModules(t *testing.T) {
 	modules := slices.Compact(slices.Sorted(strings.FieldsSeq(string(out))))
 	require.ElementsMatch(t, []string{module, "github.com/edsrzf/mmap-go", "golang.org/x/sys", "github.com/google/btree", "github.com/cespare/xxhash/v2"}, modules)
 }
+
+// Machinery belongs into internal/assembly, so that go doc shows a newcomer what to call.
+func TestTheRootStaysSmall(t *testing.T) {
+	require.LessOrEqual(t, len(rootSources(t)), 20)
+	require.LessOrEqual(t, len(typeIn(readDoc(t, "."), "Store").Methods), 55)
+}

@@ -151,7 +151,7 @@ func TestStateTableIsCheckedEveryMinute(t *testing.T) {
 		pass(time.Second)
 		require.Equal(t, []int64{10, 11}, numbersOf(n.take())) // at 160 s
 		st := stats(t, s)
-		require.Equal(t, 2, len(st.Last))
+		require.Len(t, st.Last, 2)
 		require.EqualValues(t, 4, st.Rounds)
 		require.EqualValues(t, 24, st.Asked)
 		require.Equal(t, engines.CheckRun{
@@ -261,13 +261,13 @@ func TestFinishedFileLosesItsSchedule(t *testing.T) {
 		put := prepare(t, s, 25)
 		commit(t, s, put[10:]...)
 		pass(2 * time.Minute)
-		require.Equal(t, 2, len(stats(t, s).Last)) // the first has open ones, the third is not full
+		require.Len(t, stats(t, s).Last, 2) // the first has open ones, the third is not full
 		commit(t, s, put[:10]...)
 		n.take()
 		pass(2 * time.Minute)
 		require.Empty(t, n.take())
 		st := stats(t, s)
-		require.Equal(t, 1, len(st.Last))
+		require.Len(t, st.Last, 1)
 		require.Equal(t, "transaction/statetable/00000000000000000480", st.Last[0].File)
 		rounds := st.Rounds
 		pass(time.Minute)

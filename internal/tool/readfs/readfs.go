@@ -43,7 +43,7 @@ func (r readFS) Open(name string) (fs.File, error) {
 // Stat implements fs.StatFS. It follows symbolic links.
 func (r readFS) Stat(name string) (fs.FileInfo, error) {
 	if name != "." {
-		entries, err := r.FS.ReadDir(path.Dir(name))
+		entries, err := r.ReadDir(path.Dir(name))
 		if err != nil {
 			return nil, err
 		}
