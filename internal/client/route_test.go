@@ -106,7 +106,7 @@ func TestAnOrderConfigurationIsTheQueueList(t *testing.T) {
 		})
 		r, err := newClient(t, n, network.ClientOptions{}).Route(t.Context(), "T", nil)
 		require.NoError(t, err)
-		require.Equal(t, []network.Queue{{Topic: "T", Broker: "b\u3000"}, {Topic: "T", Broker: "a"}, {Topic: "T", Broker: "a", ID: 1}}, r.Write)
+		require.Equal(t, []network.Queue{{Topic: "T", BrokerName: "b\u3000"}, {Topic: "T", BrokerName: "a"}, {Topic: "T", BrokerName: "a", QueueID: 1}}, r.Write)
 	})
 }
 
