@@ -19,7 +19,7 @@
 //	cursor := store.Cursor("Orders", "billing", 0)
 //	for record, err := range cursor.Tail(ctx) {
 //		if err != nil {
-//			return err
+//			return err // the error of ctx, once that has ended
 //		}
 //		fmt.Printf("%s\n", record.Body)
 //		if err := cursor.Commit(record); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -20,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -418,6 +420,28 @@ func TestALostCheckPointMovesNoCursorBackAndSurvivesAnExport(t *testing.T) {
 			r.finished()
 			at, _ := r.store.ConsumerOffset(topic, "cursor", 0)
 			require.EqualValues(r, 1, at)
+		})
+	}
+}
+
+func TestTheListOfPendingWorkSaysThatAGroupWillGoBack(t *testing.T) {
+	for _, how := range []string{"bit", "repair skip"} {
+		bubble(t, func(r *rig) {
+			r.leaveJobs()
+			points := r.records(isCheckPoint)
+			r.ok(r.store.Close(r.ctx))
+			warnings := func() (all string) {
+				dir, err := inspect.Open(readfs.Of(r.disk))
+				r.ok(err)
+				for _, err := range dir.Pending(r.ctx, inspect.PendingQuery{}, func(f inspect.Finding) { all += f.Text }) {
+					r.ok(err)
+				}
+				return all
+			}
+			require.Empty(r, warnings())
+			harms[how](r, &points[len(points)-1])
+			require.Contains(r, warnings(), "each work queue goes back to its oldest message", how)
+			r.start()
 		})
 	}
 }

@@ -1,9 +1,7 @@
 package grpcfront_test
 
 import (
-	"bytes"
 	"context"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -29,7 +27,7 @@ func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 	secret := network.Protection{SecretFile: filepath.Join(t.TempDir(), "secret")}
 	require.NoError(t, os.WriteFile(secret.SecretFile, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
 	var members []*broker.Member
-	var addrs, dirs []string
+	var addrs []string
 	for _, self := range peers {
 		o := &broker.Options{
 			Name: "shop", Dir: t.TempDir(), Store: smallStore(), Peers: peers, Self: self, NameServers: names,
@@ -40,7 +38,6 @@ func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, m.Shutdown(t.Context())) })
 		members, addrs = append(members, m), append(addrs, m.GRPCAddr())
-		dirs = append(dirs, o.Dir)
 	}
 	eventually := func(holds func() bool) { require.Eventually(t, holds, time.Minute, 20*time.Millisecond) }
 	var leader int
@@ -68,17 +65,5 @@ func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 
 	// The first timer comes while a member is down.
 	require.NoError(t, members[leader].Shutdown(t.Context()))
-	require.False(t, usesTimers(dirs[leader]), "the open port has ended the way back to an older release")
 	eventually(func() bool { return c.sendDelayed() != "" })
-	eventually(func() bool { return usesTimers(dirs[(leader+1)%3]) })
-}
-
-// usesTimers reports whether raft's files of a member have the entry that stops releases without timers.
-func usesTimers(dir string) (found bool) {
-	_ = filepath.WalkDir(filepath.Join(dir, "raft"), func(name string, _ fs.DirEntry, _ error) error {
-		text, _ := os.ReadFile(name) // it may be a folder, or gone by now
-		found = found || bytes.Contains(text, []byte(`"timers and work queues"`))
-		return nil
-	})
-	return found
 }

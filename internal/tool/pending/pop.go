@@ -53,6 +53,7 @@ func (l *lister) collectPops(ctx context.Context) {
 			l.report(unreadable(derive.CommitLogDir, "a record about jobs is ignored, so the list may be wrong", err))
 		}
 	}
+	l.reportLosses(ctx, jobs)
 	l.jobs = jobs
 	for _, gq := range jobs.Queues {
 		for at, j := range gq.Jobs {
@@ -175,4 +176,18 @@ func (l *lister) visitUnseenPop(topic string, at position) error {
 			strings.Join(slices.Sorted(maps.Keys(l.popped[topic][at])), ", ")),
 	})
 	return nil
+}
+
+// reportLosses says which groups the next opening moves back. The list cannot show the jobs that will come again.
+func (l *lister) reportLosses(ctx context.Context, jobs *pops.State) {
+	if jobs.HasNewSkip(derive.SkippedBefore(l.dir.Mapped(), 0)) { // only a search finds the records that a repair has removed
+		var err error
+		if jobs, err = timers.Jobs(ctx, l.dir, pops.WithLosses); err != nil {
+			l.report(unreadable(derive.CommitLogDir, "jobs may be missing from the list", err))
+			return
+		}
+	}
+	for _, loss := range jobs.Lost {
+		l.report(unreadable(derive.CommitLogDir, "jobs may be missing from the list", loss))
+	}
 }

@@ -128,7 +128,7 @@ func (in recognised) refusal(path string) error {
 			path, strings.Join(in.places, " and "), remedy.QuoteList(in.places...), remedy.Quote(path))
 	case otherFile:
 		return fmt.Errorf("%s: not a directory, and its name does not end in %s: unpack it, and %s\n"+
-			"if it is an export, make a store of it with: storectl import NEW %s", path, unpack.Endings, hint, remedy.Quote(path))
+			"if it is an export in plain JSON, make a store of it with: storectl import NEW %s", path, unpack.Endings, hint, remedy.Quote(path))
 	case store, absent, archive, otherFolder:
 	}
 	if _, err := os.Stat(path); err != nil {
