@@ -79,7 +79,7 @@ type Pending struct {
 func (d *Dir) Pending(ctx context.Context, q PendingQuery, report func(Finding)) iter.Seq2[Pending, error] {
 	return list(ctx, d, report, func(report reporter) iter.Seq2[pending.Item, error] {
 		d.reportUnread("", nil, report)
-		return pending.List(ctx, d.opened(), pending.Query{Filter: q.Filter.forReaders(), Groups: q.Groups, Kinds: q.Kinds}, report)
+		return pending.List(ctx, d.opened(), pending.Query{Filter: q.Filter.forReaders(), Groups: q.Groups, Kinds: q.Kinds, Losses: true}, report)
 	}, func(it pending.Item) Pending {
 		return Pending{it.Kind, it.Retrying, it.Topic, it.Group, it.Keys, it.Due, it.LastError, recordOf(it.Record)}
 	})

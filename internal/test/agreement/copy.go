@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/forensics/backup"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -45,7 +46,12 @@ func (x *trial) exportState() *home { return x.exportAndImport(true) }
 func (x *trial) exportAndImport(state bool) *home {
 	var lines bytes.Buffer
 	out := json.NewEncoder(&lines)
-	w := &transfer.Writer{Warn: check, Line: func(l transfer.Line) error { return out.Encode(l) }}
+	warn := func(err error) {
+		if _, goesBack := errors.AsType[pops.Loss](err); !goesBack || !x.Skipped {
+			check(err)
+		}
+	}
+	w := &transfer.Writer{Warn: warn, Line: func(l transfer.Line) error { return out.Encode(l) }}
 	if state {
 		w.State = func(l transfer.StateLine) error { return out.Encode(l) }
 	}

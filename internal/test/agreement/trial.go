@@ -34,6 +34,8 @@ type Subject struct {
 	Cut int64
 	// Damaged is the physical offset of the record that the ways to skip damage first.
 	Damaged int64
+	// Skipped says that damage was skipped. An export may then warn that groups go back, but must still give the same facts.
+	Skipped bool
 }
 
 // Reader is a consumer group that reads a queue in order.

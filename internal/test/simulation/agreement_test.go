@@ -45,6 +45,7 @@ func (w *world) keepForWays(cuts bool) {
 	c := comparison{subject: agreement.Subject{Files: copyFiles(w.disk.power), Options: w.shape, Now: w.now(), IDs: batchIDs}}
 	c.pastEnd = pastEnd
 	s := &c.subject
+	s.Skipped = w.model.skipped
 	s.Options.DelayLevels, s.Options.DedupWindow = w.opts.DelayLevels, w.opts.DedupWindow
 	if slices.ContainsFunc(w.model.batches, func(b *batch) bool { return len(b.ids) > 0 && !believed(b.last(), w.now()) }) {
 		s.IDs = nil // such an id takes its age from later records, which a copy may leave out; it then lasts one more window

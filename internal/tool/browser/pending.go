@@ -49,7 +49,7 @@ func (s *Server) pending(r *http.Request) (*View, error) {
 // listPending yields the unfinished messages that a form chooses, of some kinds or of all.
 func (s *Server) listPending(ctx context.Context, f *form, kinds []string, report func(finding.Finding)) iter.Seq2[pending.Item, error] {
 	f.chosen.Bind(s.dir, report)
-	return pending.List(ctx, s.dir, pending.Query{Filter: f.chosen.Filter, Range: f.chosen.Range, Groups: f.groups, Kinds: kinds}, report)
+	return pending.List(ctx, s.dir, pending.Query{Filter: f.chosen.Filter, Range: f.chosen.Range, Groups: f.groups, Kinds: kinds, Losses: true}, report)
 }
 
 // writePending writes the rows of one page, and counts all.

@@ -77,6 +77,8 @@ type Query struct {
 	Range read.LogRange
 	// Archived, if not nil, continues an earlier list among archived retries and dead letters.
 	Archived find.ArchiveProgress
+	// Losses also reports the lost records about jobs for which the next opening moves groups back.
+	Losses bool
 }
 
 func (q *Query) wants(kinds ...string) bool {

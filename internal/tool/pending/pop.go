@@ -53,7 +53,9 @@ func (l *lister) collectPops(ctx context.Context) {
 			l.report(unreadable(derive.CommitLogDir, "a record about jobs is ignored, so the list may be wrong", err))
 		}
 	}
-	l.reportLosses(ctx, jobs)
+	if l.query.Losses {
+		l.reportLosses(ctx, jobs)
+	}
 	l.jobs = jobs
 	for _, gq := range jobs.Queues {
 		for at, j := range gq.Jobs {

@@ -75,6 +75,7 @@ func pendingVerb(a *cli.App) *cobra.Command {
 
 func printPending(ctx context.Context, a *cli.App, p *records.PendingPrinter, s *records.Selection, q pending.Query) error {
 	var n int64
+	q.Losses = true
 	for it, err := range pending.List(ctx, p.Dir, q, a.Finding) {
 		if err == nil {
 			s.Chosen.CountKeys(&it.Record.Record)
