@@ -241,6 +241,7 @@ func (w *SizeWatch) tryClaim(l *setLimits, r request) verdict {
 func (w *SizeWatch) claim(ctx context.Context, r request) error {
 	size, mayWait := r.size, !r.urgent
 	var waiting roomWait
+	defer waiting.want(w, 0)
 	for {
 		l := w.limits.Load()
 		if !l.hasStop() {
@@ -280,6 +281,16 @@ type roomWait struct {
 	progressed time.Time // when deletion was last seen to work
 	stop       int64     // Limits.Stop then
 	moved      int64     // SizeWatch.Moved then
+	wanted     int64     // its part of SizeWatch.Wanted
+}
+
+// want tells retention how many bytes the write lacks. That holds for the whole wait: a step of retention that found nothing due
+// between two wakings would count as a failure to make room.
+func (r *roomWait) want(w *SizeWatch, bytes int64) {
+	if bytes != r.wanted {
+		w.Wanted.Add(bytes - r.wanted)
+		r.wanted = bytes
+	}
 }
 
 // believes reports whether limits are recent enough to refuse the write.
@@ -311,9 +322,7 @@ func (r *roomWait) once(ctx context.Context, w *SizeWatch, l *setLimits, size in
 		l.await(ctx, time.Millisecond) // no signal says that another write has returned
 		return true
 	}
-	excess := max(0, size-l.Slack)
-	w.Wanted.Add(excess)
-	defer w.Wanted.Add(-excess)
+	r.want(w, max(0, size-l.Slack))
 	w.wake()
 	l.await(ctx, longestStall)
 	return true
