@@ -103,6 +103,9 @@ func (t *tables) queues(withUnread bool) []names.Queue {
 	for level := range t.delays.Table.All() {
 		all[names.Queue{Topic: names.ScheduleTopic, ID: level - 1}] = true
 	}
+	if withUnread && t.state.skipped > 0 { // no table lists it, and only its end shows that the last check points are gone
+		all[names.Queue{Topic: names.TimerTopic}] = true
+	}
 	maps.DeleteFunc(all, func(q names.Queue, _ bool) bool { return consumequeue.CheckName(q.Topic, q.ID) != nil })
 	return slices.SortedFunc(maps.Keys(all), names.Queue.Compare)
 }

@@ -56,6 +56,7 @@ func (m *master) call(ctx context.Context, code int32, fields ...remoting.Field)
 // masterState is a part of a broker's runtime information.
 type masterState struct {
 	start, end int64  // bounds of the log
+	skipped    int64  // see assembly.Store.SkippedBefore
 	boot       int64  // when the broker started, Unix ms
 	version    string // such as V4_9_7
 }
@@ -74,6 +75,7 @@ func (m *master) state(ctx context.Context) (masterState, error) {
 	s := masterState{
 		start: max(f.Int64("commitLogMinOffset"), 0), // Java reports -1 for an empty log
 		end:   f.Int64("commitLogMaxOffset"), boot: f.OptInt64("bootTimestamp", 0), version: table["brokerVersionDesc"],
+		skipped: f.OptInt64("rocketstoreSkipped", 0),
 	}
 	if err := cmp.Or(err, f.Err()); err != nil {
 		return s, fmt.Errorf("%w: runtime information of %s: %w", ErrInvalid, m.addr, err)

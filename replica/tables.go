@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -106,6 +107,9 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 			return err
 		}
 	}
+	if err := w.saveSkipSign(t.state.skipped); err != nil { // before the offsets, which may have passed jobs that the skip has lost
+		return err
+	}
 	ends, err := w.pruneQueues(ctx, t)
 	if err != nil {
 		return err
@@ -117,6 +121,14 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 	}
 	w.previous = t
 	return w.store.SaveConsumerOffsets()
+}
+
+// saveSkipSign takes over the master's sign of skipped damage, unless the copy has it or its log starts after that damage.
+func (w *tableWriter) saveSkipSign(skipped int64) error {
+	if start, _ := w.store.Bounds(); skipped <= start || skipped <= w.store.SkippedBefore() {
+		return nil
+	}
+	return derive.SaveSkipSign(w.fsys, skipped)
 }
 
 // setDelays adopts the progress of the delay levels. A master of ours also tells what it has delivered ahead of a waiting message.

@@ -163,6 +163,13 @@ func (s *Store) ContinueQueues(ctx context.Context, next, readTo derive.NextOffs
 	})
 }
 
+// SkippedBefore returns the physical offset below which damage in the log was skipped, or 0. The log does not show that, so a copy
+// asks its master.
+func (s *Store) SkippedBefore() int64 {
+	start, _ := s.log.Bounds()
+	return derive.SkippedBefore(s.fsys, start)
+}
+
 // AdoptCatalog is Removals.Adopt, while no checkpoint or deletion runs.
 func (s *Store) AdoptCatalog(shared []byte) error {
 	s.retention.Lock()

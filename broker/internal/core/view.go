@@ -25,6 +25,7 @@ type View struct {
 // storeStatus is the part of the store that a View shows.
 type storeStatus interface {
 	Bounds() (start, end int64)
+	SkippedBefore() int64
 	Backlog() (unsynced, undispatched int64)
 	Retention() *retention.Retainer
 	ConsumerOffsets() []progress.Offset

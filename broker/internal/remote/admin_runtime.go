@@ -45,6 +45,9 @@ func runtimeInfo(ctx context.Context, x *call, v *core.View) (*remoting.Command,
 	for name, n := range runtimeNumbers(x, v) {
 		table[name] = strconv.FormatInt(n, 10)
 	}
+	if before := v.SkippedBefore(); before > 0 {
+		table["rocketstoreSkipped"] = strconv.FormatInt(before, 10)
+	}
 	if x.core.Dialect().ReportsAsV5 {
 		table["brokerVersion"], table["brokerVersionDesc"] = strconv.Itoa(int(remoting.Version533)), "V5_3_3"
 	}
