@@ -88,7 +88,7 @@ func (r *runner) rewriteQueues(ctx context.Context, from int64) error {
 		if pl.end == 0 {
 			continue
 		}
-		if last := q.MaxPhysical(); last > 0 && last <= from {
+		if last := q.MaxPhysical(); last > 0 && last <= from && !isFillerAt(q, pl.end-1) { // a filler may wait for its unit
 			continue
 		}
 		first, err := q.MinFor(from)
@@ -103,6 +103,11 @@ func (r *runner) rewriteQueues(ctx context.Context, from int64) error {
 		}
 	}
 	return nil
+}
+
+func isFillerAt(q *consumequeue.Queue, at int64) bool {
+	u, err := q.Peek(at)
+	return err == nil && u.IsFiller()
 }
 
 // rewriteRedo writes the redo units of the records from a physical offset on again.
