@@ -40,6 +40,7 @@ type Decision struct {
 	keepIfRoom    bool                         // a full disk opens without that copy
 	mayBeSound    bool                         // but not if only their store times speak against the cut records
 	damaged       []damagedRange               // skipped damage
+	mayLoseJobs   bool                         // it may have held records about jobs
 	cutPlan       *cut.Plan                    // nil unless the saved progress may rest on records that go
 	staleCatalog  bool                         // the cache of the catalog does
 	cutsArchives  bool                         // the compaction logs are cut too

@@ -133,6 +133,7 @@ func (p *planner) planDerived() error {
 	}
 	p.log.refuseSeveralGaps(gapsWithUnits)
 	p.log.keepPlaceOfDamage()
+	p.d.mayLoseJobs = p.queues.skipMayLoseJobs()
 	return p.log.keepPlaceOfHead()
 }
 

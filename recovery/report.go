@@ -272,8 +272,10 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 	if err != nil {
 		return err
 	}
-	if len(d.damaged) > 0 {
+	if d.mayLoseJobs {
 		add(layout.Skipped, "updated")
+	}
+	if len(d.damaged) > 0 {
 		for _, l := range slices.Concat(d.Lost, d.lostOwn) {
 			add(path.Join(QueueDir, names.Queue{Topic: l.Topic, ID: l.QueueID}.String()), "%s skipped",
 				rangeWithVerb("unit", l.From, l.To, "becomes a filler if its record is", "become fillers if their records are"))

@@ -375,11 +375,10 @@ const fillerBody = 64 << 10
 // fillDamage overwrites skipped damage with filler records, or with a blank if the damage reaches the end of its
 // segment.
 func (r *runner) fillDamage() error {
-	if len(r.d.damaged) == 0 {
-		return nil
-	}
-	if err := derive.SaveSkipSign(r.FS, r.d.LogEnd); err != nil {
-		return err
+	if r.d.mayLoseJobs {
+		if err := derive.SaveSkipSign(r.FS, r.d.LogEnd); err != nil {
+			return err
+		}
 	}
 	for _, h := range r.d.damaged {
 		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()

@@ -367,6 +367,7 @@ func TestASkippedMessageOfAnotherTopicMovesNoGroupBack(t *testing.T) {
 			victims := r.records(func(c *commitlog.Record) bool { return string(c.Body) == "victim" })
 			r.ok(r.store.Close(r.ctx))
 			harms[how](r, &victims[0])
+			require.Zero(r, derive.SkippedBefore(r.disk, 0), "%s: the gaps of a later cut would count as lost jobs", how)
 			r.start()
 			r.finished()
 			require.NotContains(r, r.log.String(), wentBack, how)

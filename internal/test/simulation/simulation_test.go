@@ -229,6 +229,9 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 
 // rareMeetings takes the seed of each new finding.
 var rareMeetings = map[uint64]string{
+	122117:    "the sync of fillers fails, and a full disk postpones the unit after them",
+	122291:    "recovery skips a dead letter, and a cut then leaves a gap among the timers",
+	122856:    "the same for the last record of a segment, before any search for lost jobs",
 	91210187:  "erase blanks the last error of a job in its copy and in its marks",
 	610081:    "a cursor passes trimmed messages, and a skip then takes the record of the trim",
 	33000037:  "two large timers fill MaxBytes under back pressure",
