@@ -63,7 +63,7 @@ func timeFollow(b *testing.B, master *rocketstore.Store, dir string) time.Durati
 	require.NoError(b, err)
 	go func() { _ = replica.Feed(b.Context(), master, far, nil) }()
 	began, o := time.Now(), master.Layout()
-	o.Write = mappedfile.Pwrite
+	o.HoldDelayed, o.Write = true, mappedfile.Pwrite
 	backup := open(b, dir, &o)
 	defer backup.Close(b.Context()) //nolint:errcheck // the copy is thrown away
 	ctx, cancel := context.WithCancel(b.Context())
