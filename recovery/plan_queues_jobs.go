@@ -34,12 +34,15 @@ func (p *queuePlanner) skipMayLoseJobs() bool {
 		for harmless[at] > at {
 			at = harmless[at]
 		}
-		return at != h.to && !p.isBlankAt(at)
+		return at != h.to && !p.isBlank(at, h.to)
 	})
 }
 
-// isBlankAt reports whether the records of a segment end at a physical offset.
-func (p *Parts) isBlankAt(offset int64) bool {
+// isBlank reports whether a sound blank fills the log between two physical offsets. One of another length may have been a record.
+func (p *Parts) isBlank(from, to int64) bool {
 	header := make([]byte, commitlog.BlankSize)
-	return p.Log.Queue().ReadAt(header, offset) == nil && commitlog.IsBlank(header)
+	if to%p.Log.SegmentSize() != 0 || p.Log.Queue().ReadAt(header, from) != nil {
+		return false
+	}
+	return slices.Equal(header, commitlog.AppendBlank(nil, int(to-from)))
 }

@@ -375,6 +375,18 @@ func TestASkippedMessageOfAnotherTopicMovesNoGroupBack(t *testing.T) {
 	}
 }
 
+func TestACheckPointThatLooksLikeTheEndOfItsSegmentMayHaveHeldJobs(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.leaveJobs()
+		point := r.records(isCheckPoint)[0]
+		r.ok(r.store.Close(r.ctx))
+		r.overwrite(r.disk, segmentOf(&point), point.PhysicalOffset%segment, commitlog.AppendBlank(nil, int(point.Size)))
+		r.ok(safefile.RemoveAll(r.disk, layout.Queues+"/"+string(point.Topic))) // no unit tells what the record was
+		harms["recover skip"](r, &point)
+		require.Positive(r, derive.SkippedBefore(r.disk, 0))
+	})
+}
+
 func TestALostRetryMovesOnlyItsGroupBackAndOnlyOnce(t *testing.T) {
 	for how, harm := range harms {
 		t.Run(how, func(t *testing.T) {
