@@ -65,7 +65,7 @@ func decodeMetadata(b []byte) (metadata, error) {
 	return m, cmp.Or(r.Err(), r.End(), missing)
 }
 
-// checkTopic fails for a topic id that is no number. Nothing needs the id, because each record names its topic.
+// checkTopic reads the entry of a topic, and fails unless its id is a number. It keeps nothing, because each record names its topic.
 func checkTopic(r *fastjson.Reader) {
 	r.Object(func(field string) {
 		if field == "topicId" {

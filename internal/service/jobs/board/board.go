@@ -22,7 +22,7 @@ type Board struct {
 	spares     []*Job // finished jobs, to be used again
 	Lines      lineTable
 	Unlined    []*Job // of an ordered group: the jobs whose keys are not read yet
-	Unrecorded bool   // a job was finished in memory, and the log has not been told of all such jobs since
+	Unrecorded bool   // some finished jobs may still be open in the log
 
 	Parked     map[Position]*Job   // by the places that receipts may still name
 	former     map[*Job][]Position // the keys of parked
