@@ -191,7 +191,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 			err = res.collectArchived(old, &req, end)
 		} else {
 			err = s.collect(q, &req, &res, end)
-			if s.core().InTiered(q, req.Offset) { // retention has overtaken the read
+			if s.core().HasLeftLog(q, req.Offset) { // retention has overtaken the read
 				res.Release()
 				return s.get(ctx, req)
 			} else if res.Status == MessageWasRemoving {
@@ -416,7 +416,7 @@ func (r *GetResult) handleDeleted(q *consumequeue.Queue, err error) error {
 }
 
 // collectArchived is collect for an archive.
-func (r *GetResult) collectArchived(a archive.Queue, req *GetRequest, end int64) (err error) {
+func (r *GetResult) collectArchived(a archive.Reader, req *GetRequest, end int64) (err error) {
 	b := &r.spare.archived
 	b.Reset(req.Max, req.MaxBytes, req.Filter)
 	r.Status = NoMatchedMessage

@@ -54,6 +54,10 @@ type Retention struct {
 	// Dead letters stay too, until they are redriven, cancelled or older than MaxAge; retention writes them again as it does jobs.
 	// It implies KeepUnconsumed, and is recorded in the same way.
 	RefuseWhenFull bool
+	// NoKeptFiles lets RocketMQ take the directory over at any time, without `storectl convert`. Retention then copies nothing:
+	// the oldest live message of any topic, and anything [Owed], holds its segment and all later ones. It is recorded like
+	// KeepUnconsumed. Kept files that exist already are read until their messages have gone.
+	NoKeptFiles bool
 	// IgnoreUploads lets the rules delete messages that RocketMQ has yet to upload to tiered storage. Set it once RocketMQ will
 	// not return: it destroys the tiered copy of a queue whose next message is gone.
 	IgnoreUploads bool

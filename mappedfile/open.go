@@ -8,6 +8,7 @@ import (
 	"math"
 	"path"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/internal/text/mapfail"
@@ -66,6 +67,9 @@ func (q *Queue) load(entries []fs.DirEntry) ([]*segment, error) {
 		if ok && !e.Type().IsRegular() {
 			// Skipping the entry would turn linked data into a gap, and its name would block a future segment.
 			return nil, &CorruptError{File: name, Err: fmt.Errorf("%w but %s", errNotRegular, KindOf(e.Type()))}
+		}
+		if layout.IsKept(name) {
+			continue
 		}
 		if !ok {
 			q.notices = append(q.notices, Notice{Kind: ForeignFile, File: name, Text: "not a segment, ignored: " + name})

@@ -16,3 +16,6 @@ func (v View) Copy(n int) View {
 	h.refs.Store(1)
 	return View{b: h.bytes[:n:n], h: h}
 }
+
+// CopyOf returns a view of a copy of some bytes, as [View.Copy] does.
+func CopyOf(b []byte) View { return View{b: b}.Copy(len(b)) }

@@ -16,7 +16,7 @@ func (s *Store) ArchiveOf(q *consumequeue.Queue) archive.Queue {
 // InTiered reports whether tiered storage serves a queue offset.
 func (s *Store) InTiered(q *consumequeue.Queue, at int64) bool {
 	a := s.tiered.Archive(q)
-	return a != nil && s.ArchiveAt(q, at) == a
+	return a != nil && s.ArchiveOf(q) == a && a.Serves(at)
 }
 
 // FirstFor returns the minimum of a queue for a reader at a queue offset. That is first, unless the reader is in a gap between
@@ -30,12 +30,20 @@ func (s *Store) FirstFor(q *consumequeue.Queue, at, first int64) int64 {
 	return first
 }
 
-// ArchiveAt returns the archive that serves a queue offset, or nil.
-func (s *Store) ArchiveAt(q *consumequeue.Queue, at int64) archive.Queue {
+// ArchiveAt returns what serves a queue offset instead of the log, or nil.
+func (s *Store) ArchiveAt(q *consumequeue.Queue, at int64) archive.Reader {
 	if a := s.ArchiveOf(q); a != nil && a.Serves(at) {
 		return a
 	}
+	if s.KeptAt(q, at) {
+		return keptQueue{s, q}
+	}
 	return nil
+}
+
+// HasLeftLog reports whether tiered storage or the kept files serve a queue offset. Retention may overtake a read in that way.
+func (s *Store) HasLeftLog(q *consumequeue.Queue, at int64) bool {
+	return s.InTiered(q, at) || s.KeptAt(q, at)
 }
 
 // Widen adds what the archive of a queue holds to its bounds in the log.

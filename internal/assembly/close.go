@@ -129,6 +129,7 @@ func (s *Store) Abandon() error {
 	if s.backup != nil {
 		s.backup.Detach()
 	}
+	s.kept.Close()
 	errs := []error{s.compactor.Close(), s.tiered.Close(), s.log.Abandon(), s.queues.Abandon()}
 	if s.index != nil {
 		errs = append(errs, s.index.Close())
@@ -155,6 +156,9 @@ func (s *Store) stopBackground() {
 func (s *Store) release() error {
 	if s.backup != nil {
 		s.backup.Detach()
+	}
+	if s.kept != nil {
+		s.kept.Close()
 	}
 	errs := []error{s.tiered.Close()}
 	if s.compactor != nil {

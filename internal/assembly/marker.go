@@ -24,7 +24,7 @@ func (s *Store) hasCatalog() bool {
 func (s *Store) writeMarker(m *ownfile.Marker) error {
 	s.checkpoints.latest, s.checkpoints.behind = m, true
 	rules := s.retention.Rules()
-	m.KeepUnconsumed, m.RefuseWhenFull = rules.KeepUnconsumed, rules.RefuseWhenFull
+	m.KeepUnconsumed, m.RefuseWhenFull, m.NoKeptFiles = rules.KeepUnconsumed, rules.RefuseWhenFull, rules.NoKeptFiles
 	s.boundLogStart(m)
 	err := s.saveState(func() error { return ownfile.SaveMarker(s.fsys, m) })
 	if errors.Is(err, syscall.ENOSPC) {

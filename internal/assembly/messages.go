@@ -35,10 +35,12 @@ func (s *Store) CopyNext(q *consumequeue.Queue, at, end int64, ahead *ReadAhead)
 	a := s.ArchiveAt(q, at)
 	e.Offset = at
 	if a == nil {
-		if e.Record, found, err = s.copyRecord(q, at); found || !s.InTiered(q, at) {
+		if e.Record, found, err = s.copyRecord(q, at); found || !s.HasLeftLog(q, at) {
 			return e, found, err
 		}
-		a = s.tiered.Archive(q) // retention has overtaken the read
+		if a = s.ArchiveAt(q, at); a == nil { // retention has overtaken the read twice
+			return e, false, mappedfile.ErrOutOfRange
+		}
 	}
 	if cuts := len(s.cuts.List); len(ahead.entries) == 0 || ahead.entries[0].Offset < at || ahead.cuts != cuts {
 		b := archiveBatches.Get().(*archive.Batch)

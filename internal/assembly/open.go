@@ -147,7 +147,10 @@ func (s *opener) identify() error {
 	if err := s.chooseShape(); err != nil {
 		return err
 	}
-	return s.loadConfig()
+	if err := s.loadConfig(); err != nil {
+		return err
+	}
+	return s.openKept()
 }
 
 // review brings the progress of groups and services in line with the log.

@@ -22,6 +22,7 @@ func (s *opener) loadEnds() error {
 		return nil
 	}
 	s.ends.Apply(s.queues)
+	s.resumeKeptQueues()
 	if s.Mode().OnlyReads() {
 		return s.queues.InMemory(s.recordGaps)
 	}

@@ -32,7 +32,7 @@ func (s *opener) recoverFiles(ctx context.Context) error {
 	if err := repair(ctx); err != nil {
 		return err
 	}
-	s.reader = reader.New(s.parts, &s.dispatch.Offset)
+	s.reader = reader.New(s.parts, s.kept, &s.dispatch.Offset)
 	s.createWriter()
 	s.trackLosses()
 	s.restartDeleted()

@@ -116,7 +116,7 @@ func (s *Store) query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 	}
 }
 
-// indexHits yields the physical offsets that the index has for a request. It starts again after a truncation, which
+// indexHits yields the physical offsets that the index and the kept files have for a request. It starts again after a truncation, which
 // replaces index files.
 func (s *Store) indexHits(req *QueryRequest) iter.Seq2[int64, error] {
 	return func(yield func(int64, error) bool) {
@@ -141,6 +141,7 @@ func (s *Store) indexHits(req *QueryRequest) iter.Seq2[int64, error] {
 				return
 			}
 		}
+		s.keptHits(req.Topic, key)(yield)
 	}
 }
 

@@ -124,18 +124,33 @@ func (s *Store) FirstKept(q *consumequeue.Queue) int64 {
 	if s.ArchiveOf(q) == nil {
 		start, _ := s.log.Bounds()
 		if first, err := q.MinFor(start); err == nil {
-			return first
+			return s.withKept(q, first)
 		}
 	}
 	first, _ := s.Stored(q)
 	return first
 }
 
-// InLog returns the bounds of a queue without its archive, without removed messages, and without a batch that is only partly
-// dispatched. The queue may be nil.
+// InLog returns the bounds of a queue in the log and the kept files. That is without its archive, without removed messages, and
+// without a batch that is only partly dispatched. The queue may be nil.
 func (s *Store) InLog(q *consumequeue.Queue) (first, end int64) {
 	first, end = s.dispatch.Visibility.Bounds(q)
-	return max(first, min(end, s.removals.Floor(q))), end
+	return max(s.withKept(q, first), min(end, s.removals.Floor(q))), end
+}
+
+// withKept lowers the first offset of a queue in the log to the first that the kept files serve.
+func (s *Store) withKept(q *consumequeue.Queue, first int64) int64 {
+	if k, ok := s.reader.KeptOf(q); ok && k.First < k.End() {
+		return min(first, k.First)
+	}
+	return first
+}
+
+// Held is InLog with the single messages that retention has kept for a service.
+func (s *Store) Held(q *consumequeue.Queue) (first, end int64) {
+	_, end = s.dispatch.Visibility.Bounds(q)
+	first, _ = s.reader.BoundsOf(q)
+	return min(end, max(first, s.removals.Floor(q))), end
 }
 
 func bounds(q *consumequeue.Queue) (first, end int64) {

@@ -186,7 +186,7 @@ func (s *Store) SetRetention(ctx context.Context, r retention.Rules) error {
 		if s.closed.Load() {
 			return mappedfile.ErrClosed
 		}
-		if rules.KeepUnconsumed != old.KeepUnconsumed || rules.RefuseWhenFull != old.RefuseWhenFull {
+		if rules.KeepUnconsumed != old.KeepUnconsumed || rules.RefuseWhenFull != old.RefuseWhenFull || rules.NoKeptFiles != old.NoKeptFiles {
 			if err := s.jobs.SubscribeAll(ctx); err != nil {
 				return err
 			}

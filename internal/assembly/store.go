@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
@@ -59,6 +60,7 @@ type Store struct {
 	home   *storedir.Dir      // holds the lock, and fsys if Open made it
 	logDir *mappedfile.Folder // nil when the log is in the store's own folder
 	log    *commitlog.Log
+	kept   *kept.Shelf
 	queues *consumequeue.Table
 	ends   *ends.Table
 	index  *index.Index           // nil with NoIndex

@@ -1,6 +1,10 @@
 package state
 
-import "github.com/rocketstore/rocketstore/commitlog"
+import (
+	"iter"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+)
 
 // Source reads the queues of a store, for the rules of this layer. An open store has one, and so has a directory.
 // One goroutine may use it at a time.
@@ -10,4 +14,28 @@ type Source interface {
 	// Record returns a record that stays valid until the next call, or nil for a filler or a deleted record.
 	// An error that matches mappedfile.ErrCorrupt concerns only that record.
 	Record(topic string, id int32, at int64) (*commitlog.Record, error)
+}
+
+// Gapped is a [Source] of a store that may have kept files. Its Bounds begin at the first kept message, even if that stays only for
+// a service. The gaps between kept messages read as fillers, and may be billions of offsets long.
+type Gapped interface {
+	// SkipGap returns the first queue offset from at on that lies in no such gap.
+	SkipGap(topic string, id int32, at int64) int64
+}
+
+// SkipGap is [Gapped.SkipGap] for any source.
+func SkipGap(src Source, topic string, id int32, at int64) int64 {
+	if g, ok := src.(Gapped); ok {
+		return g.SkipGap(topic, id, at)
+	}
+	return at
+}
+
+// Offsets yields the queue offsets of a range, without the gaps between kept messages.
+func Offsets(src Source, topic string, id int32, from, to int64) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		for at := SkipGap(src, topic, id, from); at < to && yield(at); {
+			at = SkipGap(src, topic, id, at+1)
+		}
+	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -33,7 +34,6 @@ type Log interface {
 	Flushed() int64
 	Held() (from, behind int64)
 	SegmentSize() int64
-	Peek(offset int64) (commitlog.Header, error)
 	ReadMany(places []commitlog.Place, trust commitlog.Trust, records []commitlog.Record, views []mappedfile.View) ([]commitlog.Record, []mappedfile.View)
 	NewReader(offset int64) *commitlog.Reader
 }
@@ -44,6 +44,7 @@ type Log interface {
 type Reader struct {
 	Log
 	log        *commitlog.Log
+	kept       *kept.Shelf
 	fsys       mappedfile.FS
 	queues     *consumequeue.Table
 	deriver    *derive.Deriver
@@ -57,8 +58,8 @@ type Reader struct {
 }
 
 // New returns a reader for a store's files. All records before the physical offset in dispatched are in their queues.
-func New(p *recovery.Parts, dispatched *atomic.Int64) *Reader {
-	return &Reader{Log: p.Log, log: p.Log, fsys: p.FS, queues: p.Queues, deriver: (*derive.Deriver)(p.Derive), dispatched: dispatched}
+func New(p *recovery.Parts, shelf *kept.Shelf, dispatched *atomic.Int64) *Reader {
+	return &Reader{Log: p.Log, log: p.Log, kept: shelf, fsys: p.FS, queues: p.Queues, deriver: (*derive.Deriver)(p.Derive), dispatched: dispatched}
 }
 
 // Dispatched returns the physical offset before which all records are in their queues.
@@ -75,12 +76,9 @@ func (rd *Reader) Queues(topic string) iter.Seq[*consumequeue.Queue] { return rd
 // QueuesAdded is consumequeue.Table.Added.
 func (rd *Reader) QueuesAdded() int64 { return rd.queues.Added() }
 
-// QueueBounds returns the bounds of a queue, or zeros if it does not exist.
+// QueueBounds is [Reader.BoundsOf] by name.
 func (rd *Reader) QueueBounds(topic string, id int32) (first, end int64) {
-	if q := rd.Queue(topic, id); q != nil {
-		return q.Bounds()
-	}
-	return 0, 0
+	return rd.BoundsOf(rd.Queue(topic, id))
 }
 
 // TagsCode is [derive.TagsCode] for a unit of this store.
@@ -88,19 +86,19 @@ func (rd *Reader) TagsCode(q *consumequeue.Queue, u consumequeue.Unit) (int64, b
 	return derive.TagsCode(rd.fsys, q, u)
 }
 
-// ReadAsIs is commitlog.Log.ReadCopy.
+// ReadAsIs is commitlog.Log.ReadCopy with the kept records.
 func (rd *Reader) ReadAsIs(offset int64) (commitlog.Record, mappedfile.View, error) {
-	return rd.log.ReadCopy(offset)
+	return rd.readCopy(offset)
 }
 
-// Read is commitlog.Log.ReadCopy that repairs a damaged record.
+// Read is ReadAsIs that repairs a damaged record.
 func (rd *Reader) Read(offset int64) (commitlog.Record, mappedfile.View, error) {
-	r, v, err := rd.log.ReadCopy(offset)
+	r, v, err := rd.readCopy(offset)
 	if err == nil || rd.repairer == nil || !isDamage(err) {
 		return r, v, err
 	}
 	pending := rd.repairer.repairRecord(offset)
-	if r, v, err = rd.log.ReadCopy(offset); isDamage(err) {
+	if r, v, err = rd.readCopy(offset); isDamage(err) {
 		err = cmp.Or(pending, err)
 	}
 	return r, v, err
@@ -132,6 +130,9 @@ func (rd *Reader) Find(offset int64) (r commitlog.Record, v mappedfile.View, err
 	}
 	if err != nil {
 		return r, v, err
+	}
+	if start, _ := rd.log.Bounds(); offset < start { // the list names it, so it is no part of a body
+		return r, v, nil
 	}
 	if err = rd.refuseOverlap(&r, v.Bytes()); err != nil {
 		v.Release()
@@ -178,7 +179,7 @@ type ReadFunc func(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commi
 func (rd *Reader) RecordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.ReadUnit(q, at, u)
 	m := rd.repairer
-	if m == nil {
+	if start, _ := rd.log.Bounds(); m == nil || u.PhysicalOffset < start && rd.Has(q, at, u.PhysicalOffset) {
 		return r, v, err
 	}
 	var damaged bool
@@ -247,7 +248,7 @@ func (rd *Reader) ReadUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 		rd.ReadAhead(q, at, p.Offset, nil)
 		rd.announce(p)
 	}
-	r, v, err := rd.log.ReadCopy(u.PhysicalOffset)
+	r, v, err := rd.readCopyOf(q, at, u.PhysicalOffset)
 	if _, end := rd.log.Bounds(); err != nil && u.PhysicalOffset >= end {
 		return r, v, rd.wrongUnit(q, at, "points to %d, but the log ends at %d", u.PhysicalOffset, end)
 	}

@@ -24,6 +24,11 @@ func (s *Source) Bounds(topic string, id int32) (first, end int64) {
 	return s.reader.QueueBounds(topic, id)
 }
 
+// SkipGap implements state.Gapped.
+func (s *Source) SkipGap(topic string, id int32, at int64) int64 {
+	return s.reader.SkipGap(s.reader.Queue(topic, id), at)
+}
+
 // Record implements state.Source.
 func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, error) {
 	s.Release()
@@ -31,7 +36,7 @@ func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, er
 	if q == nil {
 		return nil, nil
 	}
-	u, err := q.Get(at)
+	u, err := s.reader.Unit(q, at)
 	filler := err == nil && u.IsFiller()
 	if filler || errors.Is(err, mappedfile.ErrOutOfRange) {
 		return nil, nil

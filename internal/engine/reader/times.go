@@ -15,7 +15,11 @@ import (
 func (rd *Reader) Times(q *consumequeue.Queue, c ages.Clock) ages.Series {
 	return func(from, to int64) (int64, int64, error) {
 		for {
-			at, u, err := q.Next(from, to)
+			at, u, err := rd.NextUnit(q, from, to)
+			if errors.Is(err, mappedfile.ErrCorrupt) && at < to {
+				from = at + 1
+				continue
+			}
 			if err != nil || at >= to {
 				return to, 0, err
 			}
@@ -30,6 +34,10 @@ func (rd *Reader) Times(q *consumequeue.Queue, c ages.Clock) ages.Series {
 				if err != nil {
 					return to, 0, err
 				}
+				k, _ := rd.KeptOf(q)
+				if run, ok := k.From(from); ok {
+					first = min(first, run.From)
+				}
 				from = max(from, first)
 			case !errors.Is(err, mappedfile.ErrCorrupt):
 				return to, 0, err
@@ -40,7 +48,7 @@ func (rd *Reader) Times(q *consumequeue.Queue, c ages.Clock) ages.Series {
 
 // storeTime returns the store time of the record that a unit points to, in ms.
 func (rd *Reader) storeTime(u consumequeue.Unit) (int64, error) {
-	h, err := rd.log.Peek(u.PhysicalOffset)
+	h, err := rd.Peek(u.PhysicalOffset)
 	if rd.repairer != nil && isDamage(err) {
 		r, v, err := rd.Read(u.PhysicalOffset)
 		v.Release()

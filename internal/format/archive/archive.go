@@ -12,13 +12,18 @@ type Queue interface {
 	Widen(first, end int64) (int64, int64)
 	// Serves reports whether a read at a queue offset goes to the archive instead of the consume queue.
 	Serves(at int64) bool
-	// Read adds the checked records between two queue offsets to b, until b is full. It may stop earlier, and returns the
-	// offset at which to go on. With an error, that is the offset of the message which it could not read.
-	Read(from, to int64, b *Batch) (next int64, err error)
+	Reader
 	// End returns the queue offset after the last message for which StoreTime answers.
 	End() int64
 	// StoreTime returns the queue offset and store time of the first message between two queue offsets, or the offset to.
 	StoreTime(from, to int64) (at, time int64, err error)
+}
+
+// Reader reads the messages of one queue from another place than the log.
+type Reader interface {
+	// Read adds the checked records between two queue offsets to b, until b is full. It may stop earlier, and returns the
+	// offset at which to go on. With an error, that is the offset of the message which it could not read.
+	Read(from, to int64, b *Batch) (next int64, err error)
 }
 
 // Batch collects copies of records.

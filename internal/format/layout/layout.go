@@ -14,7 +14,7 @@ import (
 )
 
 // FormatVersion is the version that every marker states. This release reads it and all lower ones; see docs/reference/formats.md.
-const FormatVersion = 8
+const FormatVersion = 9
 
 // File is a row of the table. The zero value describes an unknown file.
 type File struct {

@@ -36,6 +36,12 @@ const (
 	AsidePrefix = "rocketstore.new."
 )
 
+// The files in CommitLog that hold live records from before its first segment.
+const (
+	KeptPrefix = CommitLog + "/kept-" // a number follows
+	KeptList   = CommitLog + "/kept.list"
+)
+
 // The endings that the siblings of a small file have.
 const (
 	Backup     = ".bak"         // the previous content

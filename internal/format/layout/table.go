@@ -1,5 +1,7 @@
 package layout
 
+import "strings"
+
 // MaxSettings is the limit, in bytes, of most files that are read whole.
 const MaxSettings = 256 << 20
 
@@ -11,9 +13,17 @@ const wheelSnapshots = TimerWheel + ".[0-9]*"
 // IsWheel reports whether a file is the timer wheel or a snapshot of it.
 func IsWheel(name string) bool { return name == TimerWheel || row(name).Name == wheelSnapshots }
 
+// IsKept reports whether a path is a kept file, their list, or the next content of that.
+func IsKept(name string) bool {
+	return strings.HasPrefix(name, KeptPrefix) && row(name).Known() || strings.TrimSuffix(name, Partial) == KeptList
+}
+
 // table lists the files. A folder stands for everything in it, unless it is Listed.
 var table = []File{
 	{Name: CommitLog, Owner: Both, Traits: Folder | AppendOnly | Offsets | Unsent},
+	{Name: KeptPrefix + "[0-9]*", Owner: Ours, Traits: Offsets | Unsent, What: "kept records"},
+	{Name: KeptList, Owner: Ours, Traits: Offsets | Unsent, Limit: 1 << 30, What: "list of the kept records"},
+	{Name: KeptList + Partial, Owner: Ours, Traits: Transient},
 	{Name: Queues, Owner: Both, Traits: Folder | AppendOnly | Offsets | Units | Unsent},
 	{Name: Extensions, Since: v4, Traits: Folder | AppendOnly | Unsent},
 	{Name: BatchQueues, Since: v5, Traits: Folder | AppendOnly | Offsets | Units | Unsent},

@@ -40,6 +40,8 @@ type Marker struct {
 	KeepUnconsumed bool `json:"keepUnconsumed,omitempty"`
 	// RefuseWhenFull is recorded in the same way.
 	RefuseWhenFull bool `json:"refuseWhenFull,omitempty"`
+	// NoKeptFiles is recorded in the same way.
+	NoKeptFiles bool `json:"noKeptFiles,omitempty"`
 
 	// The lengths in bytes that were chosen for the files of compaction logs, or 0. Existing files may have the default lengths instead.
 	CompactionLogSize   int64 `json:"compactionLogSize,omitempty"`

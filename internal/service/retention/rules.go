@@ -20,6 +20,7 @@ type Rules struct {
 	TopicAge       func(topic string) time.Duration
 	KeepUnconsumed bool
 	RefuseWhenFull bool
+	NoKeptFiles    bool
 	IgnoreUploads  bool
 	DiskRatio      float64
 	ForceRatio     float64

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 )
 
@@ -119,6 +120,9 @@ func (d *splitFS) OpenFile(name string, flag int, perm fs.FileMode) (*File, erro
 // choose returns the layer for a new file. As in RocketMQ, the segment's number indexes the sorted directories whose disks
 // are not nearly full.
 func (d *splitFS) choose(name string) *Dir {
+	if replaced, ok := strings.CutSuffix(name, layout.Partial); ok && d.Holder(replaced) != nil { // a rename cannot leave its layer
+		return d.Holder(replaced)
+	}
 	size := d.segmentSize()
 	var all, roomy []*Dir
 	for _, p := range d.places {

@@ -1,0 +1,117 @@
+package assembly
+
+import (
+	"errors"
+	"iter"
+	"math"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Kept returns the kept files. Change them only during retention's turn.
+func (s *Store) Kept() *kept.Shelf { return s.kept }
+
+// openKept reads the list of the kept files, and reports those that are missing.
+func (s *opener) openKept() (err error) {
+	s.kept, err = kept.Open(s.fsys)
+	if damage, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
+		return &recovery.RefusedError{
+			Kind: kinds.Missing, File: layout.KeptList, Err: err,
+			Text: damage.Err.Error() + "; nothing was changed: restore the store, or give up its oldest messages by moving commitlog/kept* away",
+		}
+	} else if err != nil {
+		return err
+	}
+	s.kept.Follows = s.Mode().OnlyReads()
+	for _, err := range s.kept.Absent() {
+		damage, ok := errors.AsType[*mappedfile.CorruptError](err)
+		if !ok {
+			return err
+		}
+		s.warnings = append(s.warnings, recovery.Warning{Kind: kinds.Missing, File: damage.File, Text: damage.Err.Error()})
+	}
+	return nil
+}
+
+// resumeKeptQueues makes each queue continue after its kept messages, even if it has lost its own files.
+func (s *opener) resumeKeptQueues() {
+	for name, k := range s.kept.List().Queues {
+		if q, err := s.queues.Declare(name.Topic, name.ID); err == nil { // otherwise a put fails in the same way
+			ends.Raise(q, k.End())
+		}
+	}
+}
+
+// KeptAt reports whether a consumer reads a queue offset from the kept files. The queue may be nil.
+func (s *Store) KeptAt(q *consumequeue.Queue, at int64) bool {
+	k, ok := s.reader.KeptOf(q)
+	if !ok {
+		return false
+	}
+	inLog, _ := q.Bounds()
+	return max(k.First, s.removals.Floor(q)) <= at && at < inLog
+}
+
+// keptQueue is the [archive.Reader] of a queue's kept messages.
+type keptQueue struct {
+	store *Store
+	queue *consumequeue.Queue
+}
+
+var chunks = sync.Pool{New: func() any { return new(kept.Chunk) }}
+
+func (k keptQueue) Read(from, to int64, b *archive.Batch) (next int64, err error) {
+	c := chunks.Get().(*kept.Chunk)
+	defer chunks.Put(c)
+	inLog, _ := k.queue.Bounds()
+	for next, to = from, min(to, inLog); next < to && b.Room() > 0; {
+		if err := k.store.kept.Read(reader.NameOf(k.queue), kept.Span{From: next, To: to}, b.Room(), c); err != nil {
+			return c.From, err
+		}
+		if now, _ := k.store.InLog(k.queue); next < now { // a pass has taken it meanwhile, and the next read says so
+			return next, nil
+		}
+		next = c.From
+		for i := 0; i < len(c.Rows) && b.Room() > 0; i, next = i+1, next+1 {
+			if !b.Wants(c.Rows[i].TagsCode) {
+				continue
+			}
+			raw, err := c.Record(i)
+			if err == nil {
+				err = b.Add(next, raw)
+			}
+			if err != nil {
+				return next, err
+			}
+		}
+	}
+	return next, nil
+}
+
+// keptHits yields the physical offsets that the kept files have for a key, the newest first.
+func (s *Store) keptHits(topic, key string) iter.Seq2[int64, error] {
+	return func(yield func(int64, error) bool) {
+		hash := kept.KeyHash([]byte(topic), []byte(key))
+		for before := int64(math.MaxInt64); before > 0; {
+			hits, next, err := s.kept.Hits(hash, before)
+			if err != nil && !yield(-1, err) {
+				return
+			}
+			for _, at := range hits {
+				if !yield(at, nil) {
+					return
+				}
+			}
+			before = next
+		}
+	}
+}
