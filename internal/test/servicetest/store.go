@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -60,7 +61,9 @@ func New(t *testing.T) *Store {
 		encoder:  &change.Encoder{Dialect: d, Host: host, Queues: queues, MaxRun: segment - commitlog.BlankSize, MaxBatch: 1 << 30},
 		progress: progress.New(d.Name, ""),
 	}
-	s.reader = reader.New(&s.Parts, &s.dispatched)
+	shelf, err := kept.Open(fsys)
+	require.NoError(t, err)
+	s.reader = reader.New(&s.Parts, shelf, &s.dispatched)
 	return s
 }
 
