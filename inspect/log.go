@@ -39,7 +39,7 @@ type LogRange struct {
 	To   int64 // the exclusive upper bound for a record's start; 0 means no bound
 }
 
-// Log yields the records of the commit log in order, as they are stored. That includes the store's own records, removed
+// Log yields the records of the kept files and the commit log in order, as they are stored. That includes the store's own records, removed
 // messages, and the records after damage. A record that fails only its CRC is yielded with Damaged set.
 //
 // An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.

@@ -141,6 +141,7 @@ func (e *examiner) addSegment(name string, row layout.File) error {
 // showsRecords reports whether a store writes a small file only after it has had a record.
 func showsRecords(row layout.File) bool {
 	return slices.Contains([]string{
+		layout.KeptList, layout.KeptPrefix + "[0-9]*",
 		layout.Ends, layout.Catalog, layout.Losses, layout.Missed, layout.Moved, layout.EraseJournal, layout.TieredMetadata, layout.TieredFloors,
 	}, row.Name)
 }

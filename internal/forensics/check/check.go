@@ -77,7 +77,7 @@ func (s *Stats) lagSeverity() finding.Severity {
 // continues past damage. If the abort file exists, the normal traces of a killed or running broker have severity
 // info.
 //
-// Compaction logs and tiered storage are read whole. For those, their messages in the commit log are read a second time.
+// Kept files, compaction logs and tiered storage are read whole. For the last two, their messages in the commit log are read a second time.
 //
 // A broker may write to the store meanwhile: Run reads the log again before it reports a pointer past its end.
 //
@@ -170,6 +170,9 @@ func (c *checker) run(ctx context.Context) error {
 	}
 	spans := c.queues.spans()
 	if err := c.out.handleError(ctx, c.checkArchives(ctx, spans)); err != nil {
+		return err
+	}
+	if err := c.out.handleError(ctx, c.checkKept(ctx, spans)); err != nil {
 		return err
 	}
 	if err := c.out.handleError(ctx, c.checkCatalog(ctx, spans)); err != nil {

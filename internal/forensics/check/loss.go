@@ -62,6 +62,8 @@ type tally struct {
 	notIndexed map[string]int64 // records, by topic
 	suspects   []suspect        // at most finding.MaxKept
 	overflow   bool             // a limit on memory was reached
+
+	lacksKeptList bool
 }
 
 // queueTally holds the queue offsets of one queue's lost messages.

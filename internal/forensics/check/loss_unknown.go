@@ -25,6 +25,7 @@ func (c *checker) unknownLosses() (reasons []string) {
 	add(c.out.hasFault(finding.BadBlank) && !unitsComplete, "the marker at the end of a file of the log is wrong, and may have been a record")
 	add(c.hasUncountedEnd(unitsComplete), "the log has lost its end, and the queues may not show all that was there")
 	add(c.out.hasFault(damagedArchive...), "a compaction log or tiered storage is damaged; the findings name its messages")
+	add(c.loss.lacksKeptList, "the list of the kept files cannot be read, and only it tells which of their messages were live")
 	add(len(c.out.errorsSeen) > 0 || c.out.hasFault(finding.Unreadable, finding.NotRead), "a part of the store was not read")
 	add(c.loss.overflow, "there are too many separate losses to count them all")
 	return reasons

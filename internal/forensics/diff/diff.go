@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -337,7 +338,7 @@ func (d *differ) samePlaces() (bool, error) {
 	return false, nil
 }
 
-// isArchiveFile reports whether a record's file is a compaction log or belongs to tiered storage.
+// isArchiveFile reports whether a record's file is a compaction log or a kept file, or belongs to tiered storage.
 func isArchiveFile(file string) bool {
-	return strings.HasPrefix(file, compactlog.LogRoot) || strings.Contains(file, string(tiered.Records))
+	return strings.HasPrefix(file, compactlog.LogRoot) || strings.Contains(file, string(tiered.Records)) || layout.IsKept(file)
 }

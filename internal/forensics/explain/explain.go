@@ -123,6 +123,8 @@ func (x *explainer) explain() error {
 	switch {
 	case x.dir.InLogFolder(x.File) && segment:
 		return x.log(derive.Segment{File: x.File, Start: start, Length: x.f.Size})
+	case strings.HasPrefix(x.File, layout.KeptPrefix):
+		return x.keptFile()
 	case top == derive.QueueDir && segment:
 		x.unit(consumequeue.UnitSize, start, "queue "+queue, x.queueUnit)
 	case top == derive.BatchQueueDir && segment:

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -82,12 +83,14 @@ func newMerge(d *read.Dir, o ArchiveOptions, report func(finding.Finding), yield
 	f := &o.Filter
 	f.Where = nil
 	var candidate read.LogRecord
+	list, _ := d.Kept() // the walk reports it
 	return &archived.Merge{
 		From: o.Range.From, To: o.Range.To, FromQueueOffset: f.FromQueueOffset, ToQueueOffset: f.ToQueueOffset,
 		ByTime: o.ByTime, Since: f.Since, Progress: o.Progress,
 		Match: func(r *commitlog.Record) bool {
 			candidate.Record = *r
-			return Match(d, f, &candidate)
+			_, inWalk := list.Queues[names.Queue{Topic: string(r.Topic), ID: r.QueueID}].At(r.QueueOffset)
+			return !inWalk && Match(d, f, &candidate)
 		},
 		Report: func(err error) {
 			kind := finding.BadFile

@@ -113,6 +113,8 @@ type search struct {
 	yield  func(read.LogRecord, error) bool
 	unpack bool
 	found  bool
+	// keptDone is set once the kept files have answered a search by key. A scan then reads only the log.
+	keptDone bool
 }
 
 func newSearch(d *read.Dir, f *Filter, o Options, report func(finding.Finding), yield func(read.LogRecord, error) bool) *search {
@@ -188,7 +190,8 @@ func (s *search) byIndex(ctx context.Context, homeTopic string) error {
 		topics = slices.DeleteFunc(topics, func(topic string) bool { return topic != homeTopic && !read.HoldsCopies(topic) })
 	}
 	offsets, err := lookUpKey(ctx, s.dir, key, topics, s.looked, s.report)
-	if len(offsets) > 0 { // without a hit, the scan covers the batches
+	indexAnswers := len(offsets) > 0
+	if indexAnswers { // without a hit, the scan covers the batches
 		offsets, err = withBatches(ctx, s.dir, offsets, topics)
 	}
 	if err != nil {
@@ -196,6 +199,13 @@ func (s *search) byIndex(ctx context.Context, homeTopic string) error {
 			return err
 		}
 	}
+	keptHits, err := s.dir.KeptHits(topics, key)
+	if err != nil {
+		if err := s.emit(read.LogRecord{}, err); err != nil {
+			return err
+		}
+	}
+	offsets = slices.Compact(slices.Sorted(slices.Values(append(offsets, keptHits...))))
 	records := s.dir.HitReader()
 	defer records.Close()
 	for ; len(offsets) > 0 && ctx.Err() == nil; offsets = offsets[1:] {
@@ -207,10 +217,13 @@ func (s *search) byIndex(ctx context.Context, homeTopic string) error {
 			return err
 		}
 	}
+	if s.found && !indexAnswers { // the log may have further matches
+		s.found, s.keptDone = false, true
+	}
 	return ctx.Err()
 }
 
-// byScan reads the last bytes of the log.
+// byScan reads the last bytes of the log. If that is all of it, the kept records count too.
 func (s *search) byScan(ctx context.Context, limit int64) error {
 	segs, _, err := s.dir.Segments(finding.Ignore)
 	if err != nil || len(segs) == 0 {
@@ -227,9 +240,13 @@ func (s *search) byScan(ctx context.Context, limit int64) error {
 		l.From = max(end-limit, l.LogStart)
 	}
 	l.To = l.From
-	for r, err := range s.dir.Log(ctx, read.LogRange{From: l.From}, s.report) {
+	limits := read.LogRange{From: l.From}
+	if l.From == l.LogStart && !s.keptDone {
+		limits.From = 0
+	}
+	for r, err := range s.dir.Log(ctx, limits, s.report) {
 		if err == nil {
-			l.To = r.PhysicalOffset + int64(r.Size)
+			l.To = max(l.To, r.PhysicalOffset+int64(r.Size))
 			if !Match(s.dir, s.filter, &r) {
 				continue
 			}

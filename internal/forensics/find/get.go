@@ -93,6 +93,9 @@ func segmentBefore(d *read.Dir, ms int64, report func(finding.Finding)) (int64, 
 		}
 	}
 	from, _ := ages.At(time.Now().UnixMilli()).Parts(firsts, ms, 0)
+	if from == 0 {
+		return 0, nil // the kept records come before the first segment
+	}
 	return segs[from].Start, nil
 }
 

@@ -206,6 +206,12 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	BadCatalogRecord: byHand("removed messages may be served again, and values may be out of date", "if a later release wrote the store, use that release; otherwise repeat the removals and set the values again"),
 	BadCatalogFile:   byHand("the store may refuse to open, and values whose records have expired may be lost", "stop the store and restore the file from a backup, or remove it; then look at the result with the verb values"),
 
+	KeptFiles:    byHand("RocketMQ refuses to start on this directory", "nothing; before RocketMQ takes the store over, run the verb convert"),
+	KeptLeftOver: byHand("no message needs these bytes", "nothing; the store deletes them by itself"),
+	BadKeptFile: byHand("the oldest messages are lost, or cannot be found by their id or key",
+		"stop the store and put the file back from a backup or another copy; without one, a damaged list is given up by moving commitlog/kept* away, "+
+			"and any other finding stays until retention has passed its messages"),
+
 	BadCompactedRecord:  by("consumers of the compacted topic cannot read that message", remedy.RepairCompaction),
 	BadCompactedUnits:   by("RocketMQ misses messages of the compacted topic, or refuses to start", remedy.RepairCompaction),
 	BadCompactionLog:    by("keys of the compacted topic have an older value or none", remedy.RepairCompaction),

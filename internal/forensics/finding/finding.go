@@ -58,6 +58,8 @@ const (
 	BadIndex Kind = "damaged index file"
 	// BadFile: any other store file with invalid content.
 	BadFile Kind = "damaged file"
+	// BadKeptFile: a kept file or the list of those is damaged or missing.
+	BadKeptFile Kind = "kept file damaged or missing"
 	// NotRead: data of a kind that is recognised but not read.
 	NotRead Kind = "not read"
 	// More: there are further findings that were not kept.

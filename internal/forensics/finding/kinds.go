@@ -13,6 +13,10 @@ const (
 	HalfRepaired Kind = "unfinished repair"
 	// HalfErased: the verb erase stopped halfway.
 	HalfErased Kind = "unfinished erase"
+	// KeptFiles: the store has kept files, with which RocketMQ does not start. This is no fault.
+	KeptFiles Kind = "kept files"
+	// KeptLeftOver: a kept file that the list lacks, or damage in a record that the list no longer names. This is no fault.
+	KeptLeftOver Kind = "left-over kept data"
 	// UnfinishedBatch: the log ends inside an atomic batch.
 	UnfinishedBatch Kind = "unfinished batch"
 	// BrokenBatch: an atomic batch lacks records, and the rest of it stays in the log.

@@ -181,6 +181,12 @@ func (s *survey) log(ctx context.Context) error {
 }
 
 func (s *survey) record(r *read.LogRecord) {
+	if read.IsKept(r) {
+		if r.Damaged == "" {
+			s.queue(r.Topic, r.QueueID).Records++
+		}
+		return
+	}
 	l := &s.id.CommitLog
 	l.Records++
 	l.End = r.PhysicalOffset + int64(r.Size)
@@ -221,6 +227,11 @@ func (s *survey) unit(u *read.QueueUnit) {
 func (s *survey) removals(ctx context.Context) error {
 	c, err := removal.ReadCatalog(ctx, s.dir, s.report)
 	for _, q := range s.queues {
+		if k := s.dir.KeptOf(q.Topic, q.QueueID); q.Units > 0 {
+			q.Min = k.Lower(q.Min)
+		} else {
+			q.Min, q.Max = k.Lower(k.End()), k.End()
+		}
 		q.Min = max(q.Min, min(q.Max, c.Floors(q.Topic)[q.QueueID]))
 		if at := c.DeletedAt(q.Topic); at > 0 && q.Min == q.Max {
 			last, ok, _ := s.dir.UnitAt(q.Topic, q.QueueID, q.Max-1)

@@ -67,9 +67,9 @@ func (d *Dir) BatchFinder() *BatchFinder {
 // Close closes the files of the log.
 func (f *BatchFinder) Close() { f.log.Close() }
 
-// Of returns the batch of a record. It returns no batch if the head is lost or deleted.
+// Of returns the batch of a record. It returns no batch if the head is lost or deleted, as for a kept record.
 func (f *BatchFinder) Of(r *LogRecord) (Batch, error) {
-	if r.Archive != "" {
+	if r.Archive != "" || IsKept(r) {
 		return Batch{}, nil
 	}
 	if b, done, err := f.log.dir.pushdown.batchOf(r); done {

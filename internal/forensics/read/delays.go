@@ -17,6 +17,7 @@ import (
 
 // waitingUnits reads the delivery times of delayed messages from existing queue units, so that a rebuild keeps them.
 type waitingUnits struct {
+	dir     *Dir
 	deriver *derive.Deriver
 	queues  map[int32]*waitingQueue
 	report  func(finding.Finding)
@@ -28,7 +29,7 @@ type waitingQueue struct{ units, ext unitfile.Reader }
 // KeepDelays makes the deriver use the delivery times in existing units, and infers the delay levels for messages
 // without a unit. Call release when done, also after an error.
 func (d *Dir) KeepDelays(deriver *derive.Deriver, levels string, report func(finding.Finding)) (release func(), err error) {
-	w := &waitingUnits{deriver: deriver, queues: make(map[int32]*waitingQueue), report: report, warned: make(map[int32]bool)}
+	w := &waitingUnits{dir: d, deriver: deriver, queues: make(map[int32]*waitingQueue), report: report, warned: make(map[int32]bool)}
 	files, _, err := d.QueueTree(derive.QueueDir, QueueFilter{Topic: names.ScheduleTopic}, finding.Ignore)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return w.close, err
@@ -82,6 +83,9 @@ func (w *waitingUnits) due(r *commitlog.Record) (int64, bool) {
 		if ok && plausible && u.PhysicalOffset == r.PhysicalOffset && u.Size == r.Size {
 			return u.TagsCode, true
 		}
+	}
+	if u, ok, _ := w.dir.keptUnit(names.Queue{Topic: names.ScheduleTopic, ID: r.QueueID}, r.QueueOffset); ok {
+		return u.TagsCode, true
 	}
 	if w.deriver.GuessesLevel(r.QueueID) && !w.warned[r.QueueID] {
 		w.warned[r.QueueID] = true

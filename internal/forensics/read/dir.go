@@ -42,6 +42,9 @@ type Dir struct {
 	// pushdown is nil unless the store is a backup. Its walks then fetch what needed allows, or all if that is nil.
 	pushdown *pushdownLog
 	needed   *pushdown.Query
+
+	keptCache *keptCache
+	skipsKept bool
 }
 
 // Open returns a Dir for fsys, whose root must be the store directory. It fails with [ErrNoStore] or a read error. A
@@ -57,7 +60,7 @@ func Open(fsys fs.FS) (*Dir, error) {
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == layout.Restore }) {
 		return nil, derive.ErrRestoreUnfinished
 	}
-	d := &Dir{FS: fsys}
+	d := &Dir{FS: fsys, keptCache: new(keptCache)}
 	if !slices.ContainsFunc(entries, marksStore) {
 		return nil, ErrNoStore
 	}

@@ -4,4 +4,7 @@
 // There are three ways into the log. [Dir.Log] and its variants walk it and continue after damage. A [RecordReader] reads by
 // physical offset. A [LogFile] scans one segment and leaves damage to its caller. A [Dir] is safe for concurrent use;
 // readers are not.
+//
+// [Dir.Log], the reads by physical offset or queue offset, and a [Source] include the records of kept files. The other walks see
+// only the segments and the queue files.
 package read

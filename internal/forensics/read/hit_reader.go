@@ -29,8 +29,11 @@ func (d *Dir) HitReader() HitReader { return HitReader{RecordReader: d.RecordRea
 func (h *HitReader) ReadFirst(offsets []int64, report func(finding.Finding)) (LogRecord, bool, error) {
 	off := offsets[0]
 	l, err := h.logAt(off)
-	if l == nil || err != nil {
+	if err != nil {
 		return LogRecord{}, false, err
+	}
+	if l == nil { // it may be kept
+		return h.Read(off, report)
 	}
 	l.f.ExpectAscending()
 	b := h.recordBytes(l, offsets)

@@ -46,7 +46,7 @@ func (d *Dir) unused(seg derive.Segment) bool {
 	return !l.Next() && l.Ending() == commitlog.EndZeros && !l.SkipToRecord()
 }
 
-// Log yields the records of the commit log in order, until only zeros remain. It reports damage as a finding and
+// Log yields the kept records and then those of the commit log in order, until only zeros remain. It reports damage as a finding and
 // continues with the next record. A record that fails only its CRC is yielded with Damaged set. Records after damage
 // or zeros are yielded too, although they may be stale data from before a truncation. A log that is gone yields
 // nothing, like a new one; [Dir.MissingLog] tells them apart. Messages that only compacted topics or tiered storage hold are not
@@ -58,7 +58,7 @@ func (d *Dir) unused(seg derive.Segment) bool {
 func (d *Dir) Log(ctx context.Context, r LogRange, report func(finding.Finding)) iter.Seq2[LogRecord, error] {
 	return func(yield func(LogRecord, error) bool) {
 		var none LogRecord
-		d.ReadLog(ctx, r, report, func(r *LogRecord, err error) bool {
+		d.readLog(ctx, &logWalk{limits: r, report: report, withKept: !d.skipsKept}, func(r *LogRecord, err error) bool {
 			if r == nil {
 				r = &none
 			}
@@ -67,7 +67,8 @@ func (d *Dir) Log(ctx context.Context, r LogRange, report func(finding.Finding))
 	}
 }
 
-// WalkLog yields the records as Log does, but does not look for a lost end. It reuses one LogRecord, and passes nil with an error.
+// WalkLog yields the records of the segments as Log does, but does not look for a lost end. It reuses one LogRecord, and passes nil
+// with an error.
 func (d *Dir) WalkLog(ctx context.Context, r LogRange, report func(finding.Finding), yield func(*LogRecord, error) bool) {
 	(&logWalk{limits: r, report: report}).run(ctx, d, yield)
 }
@@ -79,12 +80,17 @@ func (d *Dir) WalkSegment(ctx context.Context, seg derive.Segment, limits LogRan
 
 func (w *logWalk) run(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) logEnd {
 	if d.pushdown != nil {
-		w.runWithPushdown(ctx, d, yield)
+		if w.walkKept(ctx, d, KeptEnd(d.pushdown.segs), yield) {
+			w.runWithPushdown(ctx, d, yield)
+		}
 		return logEnd{}
 	}
 	segs, size, err := d.Segments(w.report)
 	if err != nil {
 		yield(nil, err)
+		return logEnd{}
+	}
+	if !w.walkKept(ctx, d, KeptEnd(segs), yield) {
 		return logEnd{}
 	}
 	w.yield, w.live = yield, !d.Clean()
@@ -115,6 +121,7 @@ type logWalk struct {
 	// open is the current range of zeros or damage. Its end is not known yet.
 	open *finding.Finding
 
+	withKept  bool // the kept records come first
 	live      bool // a writer may be appending
 	overtaken bool // the walk must start again at limits.From
 

@@ -34,10 +34,14 @@ func (w *logWalk) endOf(segs []derive.Segment, size int64) logEnd {
 
 // ReadLog is WalkLog that also reports a log that has lost its end.
 func (d *Dir) ReadLog(ctx context.Context, r LogRange, report func(finding.Finding), yield func(*LogRecord, error) bool) {
+	d.readLog(ctx, &logWalk{limits: r, report: report}, yield)
+}
+
+func (d *Dir) readLog(ctx context.Context, w *logWalk, yield func(*LogRecord, error) bool) {
 	// Read the claims first, because a running store raises them during the walk.
 	claimed, checkpoint := d.MarkerEnd(), d.Checkpoint()
 	lastTime := int64(0)
-	end := (&logWalk{limits: r, report: report}).run(ctx, d, func(r *LogRecord, err error) bool {
+	end := w.run(ctx, d, func(r *LogRecord, err error) bool {
 		if err == nil {
 			lastTime = max(lastTime, r.StoreTimestamp)
 		}
@@ -63,7 +67,7 @@ func (d *Dir) ReadLog(ctx context.Context, r LogRange, report func(finding.Findi
 		why = "its last file is full, and the checkpoint covers later records"
 	}
 	if why != "" {
-		report(finding.Finding{Kind: finding.LostEnd, Severity: finding.Error, File: derive.CommitLogDir, From: end.offset, Text: fmt.Sprintf(
+		w.report(finding.Finding{Kind: finding.LostEnd, Severity: finding.Error, File: derive.CommitLogDir, From: end.offset, Text: fmt.Sprintf(
 			"the log ends at %d, but %s; copy the log files again, or name their other directories with --commitlog", end.offset, why)})
 	}
 }

@@ -221,6 +221,11 @@ func (d *Dir) RecordAt(off int64, report func(finding.Finding)) (LogRecord, bool
 			return d.RecordIn(seg, off, report)
 		}
 	}
+	if off < KeptEnd(segs) {
+		k := keptReader{dir: d}
+		defer k.close()
+		return k.at(off, report)
+	}
 	return LogRecord{}, false, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -28,6 +29,9 @@ func (d *Dir) MissingLog(ctx context.Context) (finding.Finding, bool) {
 	witness := d.refersToLog(ctx, start)
 	if witness == "" {
 		witness = lostlog.Log{HasSegments: len(segs) > 0, Start: start}.Witness(d.Mapped(), d.Checkpoint().Physic)
+	}
+	if list, _ := d.Kept(); witness == "" && len(segs) == 0 && !list.IsEmpty() {
+		witness = layout.KeptList
 	}
 	if witness == "" {
 		return finding.Finding{}, false

@@ -26,19 +26,20 @@ func (d *Dir) Missed(offsets *config.ConsumerOffsets, floor func(names.Queue) in
 		if err != nil || archives.Queue(q.Topic, q.ID) != nil {
 			return 0, 0
 		}
-		return floor(q), first
+		return floor(q), d.KeptOf(q.Topic, q.ID).Lower(first)
 	})
 	return table, err
 }
 
 // firstInLog returns the queue offset of a queue's first message from a physical offset on. Its file may still have earlier units.
 func (d *Dir) firstInLog(q names.Queue, start int64) (int64, error) {
-	first, end, err := d.QueueBounds(q.Topic, q.ID)
+	units, first, end, err := d.OpenQueue(q.Topic, q.ID)
+	defer units.Close()
 	if err != nil {
 		return 0, err
 	}
 	n := sort.Search(int(end-first), func(i int) bool {
-		u, _, failure := d.UnitAt(q.Topic, q.ID, first+int64(i))
+		u, _, failure := units.Unit(first + int64(i))
 		err = cmp.Or(err, failure)
 		return u.PhysicalOffset >= start
 	})

@@ -103,7 +103,7 @@ func (l *pushdownLog) segmentAt(off int64) derive.Segment {
 
 // recordAt is [Dir.RecordAt] if done is true. Otherwise the files must answer. l may be nil.
 func (l *pushdownLog) recordAt(off int64) (_ LogRecord, ok, done bool, _ error) {
-	if l == nil {
+	if l == nil || off < KeptEnd(l.segs) {
 		return LogRecord{}, false, false, nil
 	}
 	r, known, err := l.RecordAt(off)

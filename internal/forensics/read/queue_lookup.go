@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/forensics/unitfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // QueueEnd returns the next offset of a consume queue or batch queue, or 0 if the queue has no units.
@@ -36,8 +37,11 @@ func (d *Dir) UnitReader(segs []derive.Segment) unitfile.Reader {
 	return unitfile.Reader{Tree: d.Tree, Segments: segs}
 }
 
-// UnitAt returns the unit at a queue offset, or false if no segment covers it. A zero unit was never written.
+// UnitAt returns the unit at a queue offset, or false if neither a kept file nor a segment has it. A zero unit was never written.
 func (d *Dir) UnitAt(topic string, queueID int32, queueOffset int64) (QueueUnit, bool, error) {
+	if u, ok, err := d.keptUnit(names.Queue{Topic: topic, ID: queueID}, queueOffset); ok || err != nil {
+		return u, ok, err
+	}
 	u := QueueUnit{Topic: topic, QueueID: queueID, Index: queueOffset}
 	segs, err := d.QueueSegments(derive.QueueDir, topic, queueID)
 	if err != nil || queueOffset < 0 || queueOffset > (1<<62)/consumequeue.UnitSize {
@@ -100,9 +104,16 @@ func (d *Dir) UnitCovering(ctx context.Context, topic string, queueID int32, que
 	return u, false, err
 }
 
-// MessageBounds is [Dir.QueueBounds] for both kinds of queue.
+// MessageBounds is [Dir.QueueBounds] for both kinds of queue, and with the kept messages.
 func (d *Dir) MessageBounds(ctx context.Context, topic string, queueID int32) (first, end int64, err error) {
-	if first, end, err = d.QueueBounds(topic, queueID); end > 0 || err != nil {
+	first, end, err = d.QueueBounds(topic, queueID)
+	if k := d.KeptOf(topic, queueID); len(k.Runs) > 0 {
+		if first == end || k.Runs[0].From < first {
+			first = k.Runs[0].From
+		}
+		end = max(end, k.End())
+	}
+	if end > 0 || err != nil {
 		return first, end, err
 	}
 	p, err := d.batchPlaceOf(ctx, topic, queueID, -1)

@@ -17,7 +17,7 @@ const DamagedCRC = "crc"
 
 // LogRecord is one record of the commit log.
 type LogRecord struct {
-	// File is the record's segment, such as "commitlog/00000000000000000000".
+	// File is the record's segment, such as "commitlog/00000000000000000000", or its kept file.
 	File string
 	// Record's slices are valid until the next step of the iteration.
 	commitlog.Record
@@ -28,7 +28,7 @@ type LogRecord struct {
 	// own. The other fields describe the batch's record.
 	InBatch bool
 	// Archive is "compaction" or "tiered" for a message that find.WithArchived read there, at FileOffset in File. Its
-	// PhysicalOffset is -1, and it has no offset message id.
+	// PhysicalOffset is -1, and it has no offset message id. A kept record has a FileOffset too.
 	Archive    string
 	FileOffset int64
 }
@@ -50,7 +50,7 @@ func Clone(r *LogRecord) LogRecord {
 
 // PlaceOf returns the record's segment and its offset in that file.
 func PlaceOf(r *LogRecord) (file string, offset int64) {
-	if r.Archive != "" {
+	if r.Archive != "" || IsKept(r) {
 		return r.File, r.FileOffset
 	}
 	start, _ := mappedfile.ParseSegmentName(path.Base(r.File))

@@ -19,10 +19,11 @@ type RecordReader struct {
 	dir  *Dir
 	segs []derive.Segment
 	logs []*LogFile // the most recently used comes last
+	kept keptReader
 }
 
 // RecordReader returns a new reader. Close it when done.
-func (d *Dir) RecordReader() RecordReader { return RecordReader{dir: d} }
+func (d *Dir) RecordReader() RecordReader { return RecordReader{dir: d, kept: keptReader{dir: d}} }
 
 // Read is like [Dir.RecordAt], but the record is valid only until the next call.
 func (l *RecordReader) Read(off int64, report func(finding.Finding)) (LogRecord, bool, error) {
@@ -30,10 +31,16 @@ func (l *RecordReader) Read(off int64, report func(finding.Finding)) (LogRecord,
 		return r, ok, err
 	}
 	file, err := l.logAt(off)
-	if file == nil || err != nil {
+	if err != nil {
 		return LogRecord{}, false, err
 	}
-	return file.recordAt(off, report)
+	if file != nil {
+		return file.recordAt(off, report)
+	}
+	if off >= KeptEnd(l.segs) {
+		return LogRecord{}, false, nil
+	}
+	return l.kept.at(off, report)
 }
 
 // At returns the intact record at a physical offset, or nil. The record is valid until the next call.
@@ -69,6 +76,7 @@ func (l *RecordReader) Close() {
 		file.close()
 	}
 	l.logs = nil
+	l.kept.close()
 }
 
 // mayBeInNewSegment reports whether a writer may have created a segment for a physical offset since the segments were listed.
@@ -102,7 +110,8 @@ func (l *RecordReader) logAt(off int64) (*LogFile, error) {
 	}
 	file, err := l.dir.openLog(l.segs[n])
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // removed meanwhile
+		l.Refresh() // it was removed meanwhile
+		return nil, nil
 	}
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/forensics/unitfile"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -45,7 +46,8 @@ type Source struct {
 
 type sourceQueue struct {
 	name       names.Queue
-	first, end int64
+	first, end int64 // in the log
+	kept       kept.Queue
 	units      unitfile.Reader
 	scanned    *scannedQueue // nil if the scan has found no record of the queue
 	err        error         // of opening it
@@ -122,13 +124,27 @@ func (s *Source) lacksEarlierUnits() bool {
 
 // Bounds implements state.Source. A queue that cannot be opened is empty, and [Source.Err] reports why.
 func (s *Source) Bounds(topic string, id int32) (first, end int64) {
+	return s.Queue(topic, id).Bounds()
+}
+
+// SkipGap implements state.Gapped.
+func (s *Source) SkipGap(topic string, id int32, at int64) int64 {
 	q := s.queue(topic, id)
-	return q.first, q.end
+	if at >= q.first || len(q.kept.Runs) == 0 {
+		return at
+	}
+	if run, ok := q.kept.From(at); ok {
+		return min(run.From, q.first)
+	}
+	return q.first
 }
 
 // Record implements state.Source.
 func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, error) {
 	q := s.queue(topic, id)
+	if _, named := q.kept.At(at); named && at < q.first {
+		return s.keptRecord(q, at)
+	}
 	if at < q.first || at >= q.end {
 		return nil, s.err
 	}
@@ -155,6 +171,21 @@ func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, er
 		return nil, fmt.Errorf("topic %s, queue offset %d: %w", topic, at, err)
 	}
 	return r, nil
+}
+
+func (s *Source) keptRecord(q *sourceQueue, at int64) (_ *commitlog.Record, err error) {
+	var ok bool
+	s.record, ok, err = s.Log.kept.message(q.name, at, finding.Ignore)
+	if s.record.Damaged != "" {
+		err = &mappedfile.CorruptError{File: s.record.File, Offset: s.record.FileOffset, Err: commitlog.ErrCRC}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("topic %s, queue offset %d: %w", q.name.Topic, at, err)
+	}
+	if !ok { // a running store has deleted it
+		return nil, nil
+	}
+	return &s.record.Record, nil
 }
 
 var errNoUnit = errors.New("invalid physical offset or size")
@@ -268,7 +299,20 @@ func (s *Source) queue(topic string, id int32) *sourceQueue {
 		q.first = s.ends().Next(topic, id)
 		q.end = q.first
 	}
+	s.addKept(q)
 	return q
+}
+
+// addKept puts the kept messages before those of the log. The queue continues after them, even if it has lost its files.
+func (s *Source) addKept(q *sourceQueue) {
+	if s.logOnly && !s.tail.remembers([]byte(q.name.Topic)) {
+		return
+	}
+	list, err := s.dir.Kept()
+	q.kept, s.err = list.Queues[q.name], cmp.Or(s.err, err)
+	if q.first == q.end && q.end < q.kept.End() {
+		q.first, q.end = q.kept.End(), q.kept.End()
+	}
 }
 
 // open sets the bounds of a queue by its files. It leaves out the units of expired records, and of those that a crash has taken.
@@ -354,21 +398,38 @@ func (q Queue) Topic() string { return q.queue.name.Topic }
 func (q Queue) ID() int32 { return q.queue.name.ID }
 
 // Bounds is [Source.Bounds].
-func (q Queue) Bounds() (first, end int64) { return q.queue.first, q.queue.end }
+func (q Queue) Bounds() (first, end int64) {
+	if runs := q.queue.kept.Runs; len(runs) > 0 {
+		return min(runs[0].From, q.queue.first), q.queue.end
+	}
+	return q.queue.first, q.queue.end
+}
 
-// HasExpired reports whether a queue offset before the first one still has the unit of a message.
+// HasExpired reports whether a queue offset has lost its message to retention, as far as a unit or a later kept message shows that.
 func (q Queue) HasExpired(at int64) bool {
-	if at >= q.queue.first {
+	if _, named := q.queue.kept.At(at); named || at >= q.queue.first {
 		return false
+	}
+	if first, _ := q.Bounds(); at >= first { // in a gap
+		return true
 	}
 	u, ok, _ := q.queue.units.Unit(at) // an unreadable unit shows nothing
 	return ok && u.Valid() && !u.IsFiller()
 }
 
-// MinFor is consumequeue.Queue.MinFor. It also returns a failure to open the queue.
+// MinFor is consumequeue.Queue.MinFor with the kept messages. It also returns a failure to open the queue.
 func (q Queue) MinFor(physical int64) (int64, error) {
 	at, err := q.source.minFor(q.queue, physical)
-	return at, cmp.Or(q.queue.err, err)
+	err = cmp.Or(q.queue.err, err)
+	if err != nil || len(q.queue.kept.Runs) == 0 {
+		return at, err
+	}
+	shelf, err := q.source.Log.kept.open()
+	if err != nil {
+		return at, err
+	}
+	found, err := shelf.Seek(q.queue.name, physical)
+	return min(at, found), err
 }
 
 // Close closes the queue's file. A later read opens it again.

@@ -22,6 +22,12 @@ func (s *Source) QueuesOf(prefix string) (all []names.Queue, err error) {
 			}
 		}
 	}
+	list, _ := s.dir.Kept() // opening a queue reports it
+	for q := range list.Queues {
+		if strings.HasPrefix(q.Topic, prefix) && !slices.Contains(all, q) {
+			all = append(all, q)
+		}
+	}
 	if s.logOnly || err != nil {
 		return all, err
 	}
@@ -46,11 +52,17 @@ func (s *Source) NextOffset(topic string, id int32) int64 {
 	return max(s.queue(topic, id).end, s.ends().Next(topic, id))
 }
 
-// ScannedIDs returns the ids of those queues of a topic that the scan has found. A crash may have taken their files.
-func (s *Source) ScannedIDs(topic string) []int32 {
+// ScannedIDs returns the ids of those queues of a topic that the scan has found, or that have kept messages. They may lack files.
+func (s *Source) ScannedIDs(topic string) (ids []int32) {
 	s.scanTopicOnce(topic)
-	if s.tail == nil {
-		return nil
+	if s.tail != nil {
+		ids = slices.Collect(maps.Keys(s.tail.queues[topic]))
 	}
-	return slices.Collect(maps.Keys(s.tail.queues[topic]))
+	list, _ := s.dir.Kept() // opening a queue reports it
+	for q := range list.Queues {
+		if q.Topic == topic && !slices.Contains(ids, q.ID) {
+			ids = append(ids, q.ID)
+		}
+	}
+	return ids
 }

@@ -1,6 +1,7 @@
 package read
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -8,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Topics returns the topics that have a consume queue or a batch queue.
+// Topics returns the topics that have a consume queue, a batch queue or kept messages.
 func (d *Dir) Topics() ([]string, error) {
 	var names []string
 	for _, root := range []string{derive.QueueDir, derive.BatchQueueDir} {
@@ -20,6 +21,12 @@ func (d *Dir) Topics() ([]string, error) {
 			if e.Info.IsDir() {
 				names = append(names, e.Name)
 			}
+		}
+	}
+	list, _ := d.Kept() // a read of the records reports it
+	for q := range list.Queues {
+		if !d.Exists(path.Join(derive.QueueDir, q.Topic)) && !slices.Contains(names, q.Topic) {
+			names = append(names, q.Topic)
 		}
 	}
 	return names, nil

@@ -42,7 +42,7 @@ func (b *builder) makeStates(ctx context.Context, d *read.Dir, report func(findi
 func events(ctx context.Context, d *read.Dir) iter.Seq2[redolog.Entry, error] {
 	return func(yield func(redolog.Entry, error) bool) {
 		n := int64(0)
-		for r, err := range d.Log(ctx, read.LogRange{}, finding.Ignore) {
+		for r, err := range d.WithoutKept().Log(ctx, read.LogRange{}, finding.Ignore) {
 			u, isEvent := derive.Event(&r.Record)
 			counts := isEvent && r.Damaged == ""
 			if err == nil && !counts {

@@ -24,6 +24,14 @@ type LogUse struct {
 	Removed int64 `json:"removed,omitempty"`
 }
 
+// KeptUse summarizes the kept files.
+type KeptUse struct {
+	Files       int   `json:"files"`
+	Bytes       int64 `json:"bytes"`
+	Records     int64 `json:"records"`     // live ones that matched the filter
+	RecordBytes int64 `json:"recordBytes"` // of all live ones
+}
+
 // QueueUse summarizes the consume queue files.
 type QueueUse struct {
 	Queues  int   `json:"queues"`
@@ -70,6 +78,7 @@ type Result struct {
 	At      int64      `json:"at"`      // time of the inspection in ms
 	Records int64      `json:"records"` // records that matched the filter
 	Log     LogUse     `json:"log"`
+	Kept    KeptUse    `json:"kept,omitzero"`
 	Queues  QueueUse   `json:"queues"`
 	Topics  []Share    `json:"topics"`
 	ByQueue []Share    `json:"byQueue"`
@@ -98,5 +107,5 @@ const (
 	NoTag  = "(no tag)"
 )
 
-// RecordBytes returns the bytes of the intact records in the log, and of the counted ones beyond it.
-func (s *Result) RecordBytes() int64 { return s.Log.Records + s.Archived.Bytes }
+// RecordBytes returns the bytes of the intact records in the log and the kept files, and of the counted ones beyond those.
+func (s *Result) RecordBytes() int64 { return s.Log.Records + s.Kept.RecordBytes + s.Archived.Bytes }

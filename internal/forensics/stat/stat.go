@@ -17,8 +17,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -79,6 +81,7 @@ type counter struct {
 	report   func(finding.Finding)
 	out      *Result
 	removals *removal.Catalog
+	kept     *kept.List
 	ends     *read.Outlook
 	topics   map[string]*topicShare
 	groups   map[pops.Key]groupRows
@@ -140,6 +143,8 @@ func (s *counter) countLog(ctx context.Context) error {
 		}
 	}
 	use.Start, use.End = storefs.StartOf(segs), storefs.StartOf(segs)
+	s.kept, _ = s.dir.Kept() // the walk reports it
+	s.out.Kept.Files, s.out.Kept.Bytes = len(s.kept.Files), s.kept.Bytes()
 	var lost []finding.Finding // ranges without a record, at most finding.MaxKept
 	inLog := func(f finding.Finding) {
 		if f.From < f.To && f.Kind != finding.Gap && len(lost) < finding.MaxKept {
@@ -160,7 +165,7 @@ func (s *counter) countLog(ctx context.Context) error {
 			}
 			continue
 		}
-		if r.Archive == "" {
+		if r.Archive == "" && !read.IsKept(&r) {
 			use.End, done = r.PhysicalOffset+int64(r.Size), done+int64(r.Size)
 		}
 		n++
@@ -189,7 +194,9 @@ func (s *counter) countLog(ctx context.Context) error {
 // countRecord counts an intact record.
 func (s *counter) countRecord(r *read.LogRecord) {
 	_, removed := s.removals.RemovalOf(&r.Record)
-	if r.Archive == "" {
+	if read.IsKept(r) {
+		s.out.Kept.RecordBytes += int64(r.Size)
+	} else if r.Archive == "" {
 		s.out.Log.Records += int64(r.Size)
 		if removed {
 			s.out.Log.Removed += int64(r.Size)
@@ -202,6 +209,9 @@ func (s *counter) countRecord(r *read.LogRecord) {
 	if r.Archive != "" {
 		s.out.Archived.Records++
 		s.out.Archived.Bytes += int64(r.Size)
+	}
+	if read.IsKept(r) {
+		s.out.Kept.Records++
 	}
 	s.countTopic(r, removed)
 	hour := r.StoreTimestamp / time.Hour.Milliseconds()
@@ -261,7 +271,8 @@ func (s *counter) countTopic(r *read.LogRecord, removed bool) {
 		t.queues[r.QueueID] = q
 	}
 	q.add(r)
-	if r.SysFlag.Queued() && s.batch.State != read.BatchUnfinished && r.Archive == "" {
+	keptAlone := read.IsKept(r) && r.QueueOffset < s.kept.Queues[names.Queue{Topic: t.Name, ID: r.QueueID}].First
+	if r.SysFlag.Queued() && s.batch.State != read.BatchUnfinished && r.Archive == "" && !keptAlone {
 		if q.count == 0 {
 			q.first = r.QueueOffset
 		}

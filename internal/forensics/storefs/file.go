@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 )
@@ -62,6 +63,8 @@ func (t Tree) OpenListed(name string, size int64) (*File, error) {
 	s := &streamReader{open: func() (fs.File, error) { return t.FS.Open(name) }, f: f, size: size}
 	if path.Dir(name) == derive.IndexDir {
 		s.prefixLimit = IndexPrefix
+	} else if layout.IsKept(name) { // each read jumps between its tables and its records
+		s.prefixLimit = size
 	}
 	return &File{s, s, size}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -23,6 +24,7 @@ func (t Tree) ListSegments(dir string, report func(finding.Finding)) ([]derive.S
 		name := path.Join(dir, e.Name)
 		start, ok := mappedfile.ParseSegmentName(e.Name)
 		switch {
+		case layout.IsKept(name):
 		case !ok:
 			report(finding.Foreign(name, "a name of 20 digits is expected here"))
 		case !e.Info.Mode().IsRegular():

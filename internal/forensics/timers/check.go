@@ -195,7 +195,7 @@ func (c *checker) checkUnit(at int64, u timerlog.Unit) error {
 		return err
 	}
 	damaged := ok && r.Damaged != "" // the check of the log reports it
-	expired := u.PhysicalOffset >= 0 && u.PhysicalOffset < c.Log.Start()
+	expired := !ok && u.PhysicalOffset >= 0 && u.PhysicalOffset < c.Log.Start()
 	if damaged || expired {
 		return nil
 	}

@@ -114,6 +114,10 @@ func (s *jobSource) batchBounds(topic string, id int32) (first, end int64) {
 	return bounds[0], bounds[1]
 }
 
+func (s *jobSource) SkipGap(topic string, id int32, at int64) int64 {
+	return s.sourceOf(topic).SkipGap(topic, id, at)
+}
+
 func (s *jobSource) Record(topic string, id int32, at int64) (*commitlog.Record, error) {
 	return s.sourceOf(topic).Record(topic, id, at)
 }

@@ -140,6 +140,9 @@ func (w *tracer) followKeyless(ctx context.Context, h *read.LogRecord) (last, co
 func (w *tracer) findOp(ctx context.Context, h *read.LogRecord) (*read.LogRecord, error) {
 	topic, ends := halves.OpOf(&h.Record)
 	found := func(r *read.LogRecord) bool { return ends(&r.Record) }
+	if read.IsKept(h) { // the op message may be kept too
+		return w.findInLog(ctx, h, found)
+	}
 	l := w.dir.RecordReader()
 	defer l.Close()
 	queued := false

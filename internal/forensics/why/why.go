@@ -257,8 +257,7 @@ func (w *tracer) explainAbsence(ctx context.Context, looked *find.Looked) error 
 	case ok && u.IsFiller():
 		return w.step("queue unit", StepBroken, u.File, u.Offset, "a filler: the queue has no message at this offset")
 	case ok && u.Valid() && u.PhysicalOffset < start:
-		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, but the log begins at %d: the record was removed. "+
-			"If it was an open job, retention has moved it; ask by its key or id", u.PhysicalOffset, start)
+		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, but the log begins at %d: the record was removed", u.PhysicalOffset, start)
 	case ok && u.Valid():
 		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, and no record of this queue can be read there", u.PhysicalOffset)
 	case first == end:
@@ -339,6 +338,9 @@ func (w *tracer) checkUnit(ctx context.Context, r *read.LogRecord) error {
 		return w.step("queue unit", StepBroken, u.File, u.Offset, "the unit points to %d, but the record is at %d", u.PhysicalOffset, r.PhysicalOffset)
 	case u.Size != r.Size:
 		return w.step("queue unit", StepBroken, u.File, u.Offset+8, "the unit states %d bytes, but the record has %d", u.Size, r.Size)
+	}
+	if read.IsKept(r) && r.QueueOffset < w.dir.KeptOf(u.Topic, u.QueueID).First {
+		return w.stepAt(r, "queue unit", StepNote, "the message is kept alone, for its job or service: consumers begin after it")
 	}
 	_ = w.step("queue unit", StepOK, u.File, u.Offset, "points to the record")
 	if r.SysFlag.Has(message.FlagInnerBatch) {

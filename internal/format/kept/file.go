@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -165,6 +166,20 @@ func (c *Content) Row(number int64) (Row, error) {
 		return Row{}, err
 	}
 	return c.decodeRow(b, number)
+}
+
+// Record returns the row with a number and its checked record, for which it reuses buf. If only the record is damaged, it returns
+// both with the error.
+func (c *Content) Record(number int64, buf []byte) (Row, []byte, error) {
+	row, err := c.Row(number)
+	if err != nil {
+		return row, buf[:0], err
+	}
+	buf = slices.Grow(buf[:0], int(row.Size))[:row.Size]
+	if err := c.Fill(buf, row.Position); err != nil {
+		return row, buf[:0], err
+	}
+	return row, buf, c.Check(row, buf)
 }
 
 func (c *Content) pairAt(position int64) (pair, error) {

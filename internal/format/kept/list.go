@@ -101,6 +101,20 @@ func (q Queue) From(at int64) (_ Run, ok bool) {
 	return q.Runs[i].Within(Span{at, q.Runs[i].To}), true
 }
 
+// At is From, but only if the list names the queue offset itself.
+func (q Queue) At(at int64) (_ Run, ok bool) {
+	run, ok := q.From(at)
+	return run, ok && run.From == at
+}
+
+// Lower returns the queue offset from which consumers read, if the queue's messages in the log begin at first.
+func (q Queue) Lower(first int64) int64 {
+	if q.First < q.End() {
+		return min(first, q.First)
+	}
+	return first
+}
+
 // End returns the queue offset after the last kept message, or 0.
 func (q Queue) End() int64 {
 	if len(q.Runs) == 0 {

@@ -36,9 +36,14 @@ func Open(fsys mappedfile.FS) (*Shelf, error) {
 	if err != nil {
 		return nil, err
 	}
+	return NewShelf(fsys, list), nil
+}
+
+// NewShelf is [Open] with a list that was read before.
+func NewShelf(fsys mappedfile.FS, list *List) *Shelf {
 	s := &Shelf{fsys: fsys, open: map[int64]mappedfile.File{}}
 	s.use(list)
-	return s, nil
+	return s
 }
 
 // List returns the present list.
@@ -100,8 +105,10 @@ func (r *session) end() {
 	}
 }
 
-// errMissing is the cause of damage if a file does not exist. It must not match fs.ErrNotExist, which stands for deleted data.
-var errMissing = errors.New("the file is missing, and its messages with it; put it back from a backup or another copy of the store")
+// Missing returns the error for a listed file that does not exist. It must not match fs.ErrNotExist, which stands for deleted data.
+func (f File) Missing() error {
+	return f.damaged(0, "the file is missing, and its messages with it; put it back from a backup or another copy of the store")
+}
 
 // contentOf returns a file of the list. The result is valid until the next call.
 func (r *session) contentOf(f File) (*Content, error) {
@@ -114,7 +121,7 @@ func (r *session) contentOf(f File) (*Content, error) {
 	if s.open[f.Number] == nil {
 		opened, err := s.fsys.OpenFile(f.Name(), os.O_RDONLY, 0)
 		if errors.Is(err, fs.ErrNotExist) {
-			err = &mappedfile.CorruptError{File: f.Name(), Err: errMissing}
+			err = f.Missing()
 		}
 		if err != nil {
 			return nil, err

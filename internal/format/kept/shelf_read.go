@@ -27,6 +27,9 @@ const (
 	chunkBytes = 256 << 10
 )
 
+// File returns the file that has the messages.
+func (c *Chunk) File() File { return c.file }
+
 // Record returns the checked bytes of the message with an index.
 func (c *Chunk) Record(i int) ([]byte, error) {
 	row := c.Rows[i]
@@ -80,8 +83,8 @@ func (c *Chunk) fill(from *Content, first, n int64) error {
 // Unit returns the unit at a queue offset, or a filler if the list does not name it.
 func (s *Shelf) Unit(q names.Queue, at int64) (u consumequeue.Unit, _ error) {
 	err := s.read(func(r *session) error {
-		run, ok := r.Queues[q].From(at)
-		if !ok || run.From != at {
+		run, ok := r.Queues[q].At(at)
+		if !ok {
 			u = consumequeue.Filler()
 			return nil
 		}

@@ -125,7 +125,8 @@ func (s *Server) queues(*http.Request) (*View, error) {
 		list.Unread = err.Error()
 	}
 	for _, q := range all[:min(len(all), pageFiles)] {
-		list.Rows = append(list.Rows, queueRow{q, storefs.StartOf(q.Segments) / consumequeue.UnitSize})
+		first := s.dir.KeptOf(q.Topic, q.QueueID).Lower(storefs.StartOf(q.Segments) / consumequeue.UnitSize)
+		list.Rows = append(list.Rows, queueRow{q, first})
 	}
 	command := s.Command("queues").noting("It lists the units of each queue.")
 	return &View{Title: "Queues", template: "queues", content: list, commands: []Command{command}}, nil

@@ -15,7 +15,7 @@ import (
 // piecesPerBudget gives pieces of 16 MiB by default.
 const piecesPerBudget = 32
 
-// span is a part of the log that is read in one walk: a segment and the gap after it, or a piece of that.
+// span is a part of the log that is read in one walk: a segment and the gap after it, a piece of that, or the kept records.
 type span struct {
 	read.LogRange
 	bytes int64
@@ -35,11 +35,15 @@ func (s *run[T]) plan(ctx context.Context) ([]span, error) {
 			spans[i-1].To = seg.Start
 		}
 	}
+	if list, err := s.dir.Kept(); err != nil || !list.IsEmpty() { // the walk reports the error
+		spans = slices.Insert(spans, 0, span{To: read.KeptEnd(segs), bytes: list.Bytes(), piece: true})
+	}
 	overBudget := !s.Whole && totalBytes(spans) > s.Budget
 	hasTimes := s.Filter.Since > 0 || s.Filter.Until > 0
 	if overBudget && hasTimes {
+		all := len(spans)
 		spans = s.withinTimes(ctx, spans)
-		s.out.SkippedByTime = len(segs) - len(spans)
+		s.out.SkippedByTime = all - len(spans)
 	}
 	from, to := s.Range.From, cmp.Or(s.Range.To, math.MaxInt64)
 	if s.After != nil && s.OldestFirst {

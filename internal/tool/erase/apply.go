@@ -90,8 +90,11 @@ func (p *Plan) patch(f *file, b []byte, to io.WriterAt) error {
 	return nil
 }
 
-// replace renames a patched copy over a file.
+// replace renames a patched copy over a file. A kept file gets a successor with another name.
 func (p *Plan) replace(ctx context.Context, f *file, patch func([]byte, io.WriterAt) error) error {
+	if layout.IsKept(f.name) {
+		return p.replaceKept(ctx, f)
+	}
 	fsys, name := p.locate(f)
 	next, err := p.createSuccessor(f)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -40,16 +41,20 @@ type file struct {
 	outside string // its path in Plan.outside, if it lies there
 	info    fs.FileInfo
 	area    area
-	base    int64 // physical offset of a segment of the log, or -1
-	raw     bool  // it holds nothing but bytes of a log
+	base    int64      // physical offset of a segment of the log, or -1
+	raw     bool       // it holds nothing but bytes of a log
+	kept    *kept.File // nil unless the list of kept files has it
 
 	chosen  []span // the pieces to change
 	remains []span // the damaged records and scraps that are not known as copies, and the records with last errors
 }
 
-// isLive reports whether a piece lies at its physical offset.
+// isLive reports whether a piece lies at its physical offset, or has kept that offset in a kept file.
 func (f *file) isLive(in *piece) bool {
-	return f.base >= 0 && in.condition != scrap && in.rec.PhysicalOffset == f.base+int64(in.at)
+	if in.condition == scrap {
+		return false
+	}
+	return f.kept != nil || f.base >= 0 && in.rec.PhysicalOffset == f.base+int64(in.at)
 }
 
 func areaOf(name string) area {
@@ -74,7 +79,7 @@ func holdsOnlyNumbers(name string) bool {
 	top, _, _ := strings.Cut(name, "/")
 	_, segment := mappedfile.ParseSegmentName(path.Base(name))
 	tables := []string{layout.Queues, layout.Extensions, layout.BatchQueues, layout.Transactions, layout.TimerLog}
-	return layout.IsWheel(name) || segment && slices.Contains(tables, top)
+	return layout.IsWheel(name) || name == layout.KeptList || segment && slices.Contains(tables, top)
 }
 
 // listFiles finds the files of the whole directory.
@@ -194,5 +199,9 @@ func (p *Plan) view(f *file, use func(contents) error) (err error) {
 		}
 		return at
 	}
-	return mappedfile.Guard(f.name, func() error { return use(contents{m.Bytes(), f.base, nextData}) })
+	b := m.Bytes()
+	if f.kept != nil { // its tables hold only numbers
+		b = b[:min(int64(len(b)), f.kept.Bytes)]
+	}
+	return mappedfile.Guard(f.name, func() error { return use(contents{b, f.base, nextData}) })
 }

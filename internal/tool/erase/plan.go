@@ -110,7 +110,7 @@ func Prepare(ctx context.Context, fsys mappedfile.FS, o Options) (_ *Plan, err e
 	if p.opts.Tiered != "" {
 		p.journal.Tiered, _ = filepath.Abs(p.opts.Tiered) // without it, the next run asks for the folder
 	}
-	for _, step := range []func(context.Context) error{p.readTopics, p.listFiles, p.listTiered, p.choose, p.findCopies, p.dropCommonClues, p.planChanges, p.planIndex} {
+	for _, step := range []func(context.Context) error{p.readTopics, p.listFiles, p.findKept, p.listTiered, p.choose, p.findCopies, p.dropCommonClues, p.planChanges, p.planIndex} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, p.Close())
 		}

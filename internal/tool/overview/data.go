@@ -112,7 +112,7 @@ func (data *Data) collectSegments(ctx context.Context, d *read.Dir) {
 		data.Segments = append(data.Segments, Segment{Segment: s, byTopic: make(map[string]int64)})
 	}
 	i := 0
-	for r, err := range d.Log(ctx, read.LogRange{}, finding.Ignore) {
+	for r, err := range d.WithoutKept().Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err != nil {
 			data.addError(err)
 			continue

@@ -49,6 +49,10 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if at, err = p.beforeBatch(ctx, at); err != nil {
 		return nil, err
 	}
+	if list, _ := p.dir.Kept(); !list.IsEmpty() && at < list.Boundary { // new records would get the offsets of kept ones
+		return nil, fmt.Errorf("the log cannot end at %d, because retention was interrupted while it deleted the log before %d: "+
+			`run "storectl repair DIR skip" if the log is damaged, and then "storectl expire DIR"`, at, list.Boundary)
+	}
 	p.logEnd = &at
 	if err := p.takeBack(ctx, at); err != nil {
 		return nil, err
@@ -120,7 +124,7 @@ func (p *plan) checkBoundary(ctx context.Context, at int64) error {
 			from = min(from, s.Start)
 		}
 	}
-	for rec, err := range p.dir.Log(ctx, read.LogRange{From: from, To: at + 1}, finding.Ignore) {
+	for rec, err := range p.dir.WithoutKept().Log(ctx, read.LogRange{From: from, To: at + 1}, finding.Ignore) {
 		if err != nil {
 			return err
 		}

@@ -167,7 +167,7 @@ func (p *plan) scanLog(ctx context.Context, damage []finding.Finding) (map[int64
 	times := make(map[int64]int64, len(damage))
 	last, next := int64(0), 0
 	var span batchlog.Span
-	for rec, err := range p.dir.Log(ctx, read.LogRange{}, finding.Ignore) {
+	for rec, err := range p.dir.WithoutKept().Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err != nil {
 			return nil, err
 		}

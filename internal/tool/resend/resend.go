@@ -160,6 +160,9 @@ func (r *run) begin(ctx context.Context) error {
 		return r.checkCursor(segments[0])
 	}
 	*c = Cursor{Last: -1, At: segments[0].Start, Since: r.Filter.Since, Until: r.Filter.Until}
+	if list, _ := r.dir.Kept(); !list.IsEmpty() { // the walk reports an unreadable list
+		c.At = min(c.At, list.Files[0].From)
+	}
 	for _, s := range slices.Backward(segments) {
 		err := r.dir.EachServed(ctx, r.dir.Log(ctx, read.LogRange{From: s.Start, To: s.End()}, ignore), func(last *read.LogRecord) error {
 			c.Last, c.LastStored = last.PhysicalOffset, last.StoreTimestamp
@@ -185,10 +188,11 @@ func (r *run) checkCursor(first derive.Segment) error {
 	if !ok || last.StoreTimestamp != c.LastStored {
 		return fmt.Errorf("the log lacks the cursor's last record, at offset %d: use the same store, or a new cursor file", c.Last)
 	}
-	if c.At < first.Start {
+	list, _ := r.dir.Kept() // as in begin
+	if _, amongKept := list.FileAt(c.At); c.At < first.Start && !amongKept {
 		r.Report(finding.Finding{
 			Kind: finding.Gap, Severity: finding.Warning, File: first.File, From: c.At, To: first.Start,
-			Text: fmt.Sprintf("the log from %d to %d was deleted since the last call, so its messages are not sent unless an archive has them", c.At, first.Start),
+			Text: fmt.Sprintf("the log from %d to %d was deleted since the last call, so its messages are not sent unless an archive or a kept file has them", c.At, first.Start),
 		})
 	}
 	return nil

@@ -140,6 +140,7 @@ func (s *stateExporter) begin(ctx context.Context) error {
 	}
 	line.KeepUnconsumed = err == nil && marker.KeepUnconsumed
 	line.RefuseWhenFull = err == nil && marker.RefuseWhenFull
+	line.NoKeptFiles = err == nil && marker.NoKeptFiles
 	return s.w.State(line)
 }
 

@@ -269,7 +269,7 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 	}
 	byRecord, limits := map[int64][]catalog.Entry{}, x.o.Range
 	for _, e := range slices.AppendSeq(x.removals.Removals(), x.removals.Values("")) {
-		gone := e.At < first.PhysicalOffset
+		gone := e.At < max(first.PhysicalOffset, x.removals.LogStart)
 		if !gone && !e.IsRemoval() {
 			r, ok, err := x.dir.RecordAt(e.At, func(finding.Finding) {})
 			if err != nil {

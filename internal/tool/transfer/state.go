@@ -20,7 +20,7 @@ import (
 // StateLine is a line of an export that holds no record. Names are spelled as the store has them.
 //
 //	State   other fields
-//	begin   Dialect, DelayLevels, Transactions, File (of the consumer offsets), KeepUnconsumed, RefuseWhenFull
+//	begin   Dialect, DelayLevels, Transactions, File (of the consumer offsets), KeepUnconsumed, RefuseWhenFull, NoKeptFiles
 //	file    File, Text: a table of settings
 //	queue   Topic, QueueID, Offset: where the queue ends
 //	offset  Topic, QueueID, Group, Offset: what the group reads next
@@ -39,6 +39,7 @@ type StateLine struct {
 
 	KeepUnconsumed bool `json:"keepUnconsumed,omitempty"` // the rule of retention that the store has recorded
 	RefuseWhenFull bool `json:"refuseWhenFull,omitempty"` // likewise
+	NoKeptFiles    bool `json:"noKeptFiles,omitempty"`    // likewise
 }
 
 // The values of StateLine.State.
@@ -208,4 +209,5 @@ func (s *sourceState) configure(o *rocketstore.Options) {
 	o.ConsumerOffsetsFile = cmp.Or(o.ConsumerOffsetsFile, s.begin.File)
 	o.Retention.KeepUnconsumed = o.Retention.KeepUnconsumed || s.begin.KeepUnconsumed
 	o.Retention.RefuseWhenFull = o.Retention.RefuseWhenFull || s.begin.RefuseWhenFull
+	o.Retention.NoKeptFiles = o.Retention.NoKeptFiles || s.begin.NoKeptFiles
 }

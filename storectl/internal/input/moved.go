@@ -63,7 +63,7 @@ func fitsQueues(ctx context.Context, dir string, logs []string) bool {
 		return false
 	}
 	fitting := 0
-	for r, err := range d.Log(ctx, read.LogRange{}, ignore) {
+	for r, err := range d.WithoutKept().Log(ctx, read.LogRange{}, ignore) {
 		if err != nil || fitting == enough {
 			break
 		}

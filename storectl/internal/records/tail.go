@@ -78,6 +78,9 @@ func (s *Selection) findLast(ctx context.Context, d *read.Dir, n int64) (lastMat
 	for i := len(segs) - 1; i >= 0 && surplus < 0; i-- {
 		var matches []match
 		limits = read.LogRange{From: segs[i].Start, To: limits.From}
+		if i == 0 {
+			limits.From = 0 // with the kept records
+		}
 		for r, err := range d.Log(ctx, limits, func(finding.Finding) {}) {
 			if err != nil {
 				return lastMatches{}, err

@@ -82,10 +82,13 @@ func statText(a *cli.App, s *stat.Result) error {
 		stopped = "not stopped cleanly, or running; looked at " + cli.Clock(s.At)
 	}
 	a.Labeled("store", "line %s, %s", s.Line, stopped)
-	a.Labeled("commit log", "%d files, %d bytes, offsets %d to %d; %d records counted", l.Files, l.Bytes, l.Start, l.End, s.Records-s.Archived.Records)
+	a.Labeled("commit log", "%d files, %d bytes, offsets %d to %d; %d records counted", l.Files, l.Bytes, l.Start, l.End, s.Records-s.Archived.Records-s.Kept.Records)
 	a.Labeled("", "%d bytes records, %d blanks, %d slack, %d damaged (%d zeros), %d missing between files", l.Records, l.Blanks, l.Slack, l.Damaged, l.Zeros, l.Missing)
 	if l.Removed > 0 {
 		a.Labeled("", "%d bytes of the records are trimmed or deleted; the tables of space include them", l.Removed)
+	}
+	if k := s.Kept; k.Files > 0 {
+		a.Labeled("kept files", "%d files, %d bytes, %d of them in live records; %d records counted", k.Files, k.Bytes, k.RecordBytes, k.Records)
 	}
 	a.Labeled("queues", "%d queues, %d files, %d bytes; %d units, %d fillers, %d bytes slack, %d holes", q.Queues, q.Files, q.Bytes, q.Units, q.Fillers, q.Slack, q.Holes)
 	for _, x := range s.Index {
