@@ -40,6 +40,9 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if err := derive.SyncDirs(p.fsys, p.folders...); err != nil {
 		return err
 	}
+	if _, err := p.shelf.Tidy(); err != nil {
+		return err
+	}
 	if err := p.dropIndexChecksum(); err != nil {
 		return err
 	}

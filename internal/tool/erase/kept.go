@@ -19,14 +19,14 @@ import (
 )
 
 // A kept file never changes while the list has it. So erase writes its live records into a new file, and commits a new list. The
-// old file is then left over, with all its dead records, and is deleted. After a crash the next run finds that file and deletes it.
+// old file is then left over, with all its dead records, and is deleted. After a crash the next run deletes it.
 
 // findKept marks the kept files that the list has.
-func (p *Plan) findKept(context.Context) error {
-	list, err := kept.ReadList(p.fsys)
-	if err != nil {
+func (p *Plan) findKept(context.Context) (err error) {
+	if p.shelf, err = kept.Open(p.fsys); err != nil { // nothing is read through it, so it needs no closing
 		return err
 	}
+	list := p.shelf.List()
 	for _, f := range p.files {
 		if i := slices.IndexFunc(list.Files, func(k kept.File) bool { return k.Name() == f.name }); i >= 0 {
 			f.kept, f.raw = &list.Files[i], true
@@ -37,30 +37,25 @@ func (p *Plan) findKept(context.Context) error {
 
 // replaceKept removes the chosen pieces of a kept file from the store.
 func (p *Plan) replaceKept(ctx context.Context, f *file) error {
-	shelf, err := kept.Open(p.fsys)
-	if err != nil {
-		return err
+	if f.kept == nil { // it was left over, and Apply has deleted it
+		return nil
 	}
-	defer shelf.Close()
-	if _, err := shelf.Tidy(); err != nil || f.kept == nil { // a left-over file needs no more
-		return err
-	}
-	err = p.view(f, func(c contents) error {
-		if err := p.commitSuccessor(ctx, shelf, f, c.b); err != nil {
+	err := p.view(f, func(c contents) error {
+		if err := p.commitSuccessor(ctx, f, c.b); err != nil {
 			return err
 		}
 		return p.scrubKept(f, c.b)
 	})
-	_, failure := shelf.Tidy()
+	_, failure := p.shelf.Tidy()
 	return errors.Join(err, failure)
 }
 
 // commitSuccessor writes the live records of a kept file again, and lists them there. The old records are in b.
-func (p *Plan) commitSuccessor(ctx context.Context, shelf *kept.Shelf, f *file, b []byte) error {
-	list := shelf.List()
+func (p *Plan) commitSuccessor(ctx context.Context, f *file, b []byte) error {
+	list := p.shelf.List()
 	var w *kept.Writer
 	var next kept.File
-	err := shelf.Create(func(to io.Writer, number int64) (err error) {
+	err := p.shelf.Create(func(to io.Writer, number int64) (err error) {
 		w = kept.NewWriter(to, number)
 		if err := p.copyLive(ctx, list, f, b, w); err != nil {
 			return err
@@ -79,7 +74,7 @@ func (p *Plan) commitSuccessor(ctx context.Context, shelf *kept.Shelf, f *file, 
 		slices.SortFunc(q.Runs, func(a, b kept.Run) int { return cmp.Compare(a.From, b.From) })
 		queues[name] = q
 	}
-	return shelf.Commit(kept.NewList(list.Boundary, append(slices.Clone(list.Files), next), queues))
+	return p.shelf.Commit(kept.NewList(list.Boundary, append(slices.Clone(list.Files), next), queues))
 }
 
 // copyLive adds the records that the list names in a file to w. A damaged record stays damaged.

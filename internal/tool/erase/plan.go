@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -65,6 +66,7 @@ type Plan struct {
 	opts      Options
 	bodies    *body.Reader
 	journal   *journal
+	shelf     *kept.Shelf
 	files     []*file
 	folders   []string // those whose files may change
 	keyHashes []string
