@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -107,13 +106,9 @@ func (s *Store) Expire(ctx context.Context, o ExpireOptions) (Expired, error) {
 		return Expired{}, cmp.Or(ctx.Err(), err)
 	}
 	r, err := s.core().Retention().Expire(ctx, retention.Request(o))
-	done := Expired{LogStart: r.LogStart, Queues: r.Queues, Bytes: r.Bytes, Messages: r.Messages, Kept: owedOf(r.Kept), Dropped: owedOf(r.Dropped), KeptFor: r.KeptFor}
+	done := Expired{LogStart: r.LogStart, Queues: r.Queues, Bytes: r.Bytes, Messages: r.Messages, Kept: Owed(r.Kept), Dropped: Owed(r.Dropped), KeptFor: r.KeptFor}
 	for _, f := range r.Files {
 		done.Files = append(done.Files, ExpiredFile(f))
 	}
 	return done, err
-}
-
-func owedOf(n service.Counts) Owed {
-	return Owed{Delayed: n.Delayed, Transactions: n.Transactions, IDs: n.IDs, Jobs: n.Jobs}
 }

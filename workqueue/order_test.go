@@ -393,19 +393,3 @@ func TestRetentionKeepsTheMessagesBehindACopyThatNoWorkerHasLookedAt(t *testing.
 	})
 }
 
-func TestAnOrderedPopWaitsForAJobThatRetentionHasGivenACheckPoint(t *testing.T) {
-	bubble(t, func(r *rig) {
-		r.rules.Ordered = true
-		popper := r.startRemote("a1")
-		popper.pop("a1")
-		r.ok(popper.Close(r.ctx))
-		_, end := r.store.Bounds()
-		(*assembly.Store)(r.store).Jobs().PassBlocked(r.ctx, end+segment)
-		require.Len(r, r.records(isCheckPoint), 1)
-		r.ok(r.store.Close(r.ctx))
-		popper = r.startRemote("a2")
-		got, err := popper.Receive(r.ctx, &jobs.Request{Max: 1, Invisible: time.Minute, NoWait: true}, nil)
-		r.ok(err)
-		require.Empty(r, got)
-	})
-}

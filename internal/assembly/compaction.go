@@ -23,6 +23,8 @@ func (s *Store) SetCompacted(topic string) error {
 		err = s.compactor.Set(ctx, topic)
 	case names.IsSystem(topic) || names.OfStore(topic) || names.OfGroup([]byte(topic)) || strings.HasPrefix(topic, names.LightQueuePrefix):
 		err = errors.New("it belongs to the store or to a group")
+	case s.Mode().isMember() && s.hasKeptMessages(topic): // the members agree only on what the log has
+		err = errors.New("its oldest messages are in kept files, which a broker group does not compact; trim them, or use a new topic")
 	default:
 		if err = s.tiered.CheckInLog(topic, nil); err != nil {
 			err = fmt.Errorf("%w, which compaction does not read; trim the queue there, or use a new topic", err)
@@ -85,7 +87,7 @@ func (s *Store) createCompactor() {
 	s.compactor = compactor.New(serviceStore{s.writer, s}, compactor.Options{
 		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, Garbage: s.retention.Rules().Garbage(),
 		ReadOnly: s.Mode().OnlyReads(), Removals: s.removals,
-		Bounds: s.dispatch.Visibility.Bounds, Sync: s.SyncLog, RunTask: s.dispatch.RunTask, EditTopics: s.editTopics, SharedTables: s.sharesTables(),
+		Bounds: s.unremoved, Sync: s.SyncLog, RunTask: s.dispatch.RunTask, EditTopics: s.editTopics, SharedTables: s.sharesTables(),
 		KeepDeletions: s.opts.Compaction.KeepDeletions, Member: s.membership(), Reserve: s.reserve, Logger: s.opts.Logger,
 		Others: compactor.Others{CheckNoJobs: s.jobs.CheckUnused, Transactions: s.OpenTransactions, WithTimers: s.timers.WithIndex, WaitWritten: s.WaitWritten},
 	})

@@ -44,6 +44,9 @@ func (s *opener) openKept() (err error) {
 
 // resumeKeptQueues makes each queue continue after its kept messages, even if it has lost its own files.
 func (s *opener) resumeKeptQueues() {
+	if s.kept.List().Boundary > s.report.LogStart { // the log wins, and a cut may have taken some of them back
+		return
+	}
 	for name, k := range s.kept.List().Queues {
 		if q, err := s.queues.Declare(name.Topic, name.ID); err == nil { // otherwise a put fails in the same way
 			ends.Raise(q, k.End())
@@ -113,5 +116,25 @@ func (s *Store) keptHits(topic, key string) iter.Seq2[int64, error] {
 			}
 			before = next
 		}
+	}
+}
+
+// hasKeptMessages reports whether consumers read some messages of a topic from the kept files.
+func (s *Store) hasKeptMessages(topic string) bool {
+	for q := range s.queues.Queues(topic) {
+		if first, _ := s.InLog(q); s.KeptAt(q, first) && !s.compactor.Has(topic) {
+			return true
+		}
+	}
+	return false
+}
+
+// tidyKept deletes what a crash has left of a pass. The next pass tries again, so a failure does not stop the opening.
+func (s *opener) tidyKept() {
+	if s.Mode().OnlyReads() {
+		return
+	}
+	if _, err := s.kept.Tidy(); err != nil {
+		s.opts.Logger.Warn("unused kept files are not deleted", "err", err)
 	}
 }

@@ -129,6 +129,7 @@ func (s *opener) open(ctx context.Context) error {
 	if err := s.markOpen(); err != nil {
 		return err
 	}
+	s.tidyKept()
 	if err := s.createServices(); err != nil {
 		return err
 	}

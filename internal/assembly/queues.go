@@ -134,8 +134,14 @@ func (s *Store) FirstKept(q *consumequeue.Queue) int64 {
 // InLog returns the bounds of a queue in the log and the kept files. That is without its archive, without removed messages, and
 // without a batch that is only partly dispatched. The queue may be nil.
 func (s *Store) InLog(q *consumequeue.Queue) (first, end int64) {
+	first, end = s.unremoved(q)
+	return max(first, min(end, s.removals.Floor(q))), end
+}
+
+// unremoved is InLog as if nothing were removed.
+func (s *Store) unremoved(q *consumequeue.Queue) (first, end int64) {
 	first, end = s.dispatch.Visibility.Bounds(q)
-	return max(s.withKept(q, first), min(end, s.removals.Floor(q))), end
+	return s.withKept(q, first), end
 }
 
 // withKept lowers the first offset of a queue in the log to the first that the kept files serve.

@@ -32,11 +32,10 @@ func (s *opener) createServices() error {
 	s.delays = delay.New(store, delay.Options{
 		Deriver: s.deriver, Hold: s.Mode().Holds(), Refusal: s.CheckWritable, Ended: s.hasEnded, Logger: s.opts.Logger,
 	})
-	holds := func() bool { return s.Mode().Holds() }
-	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Hold: holds, Refusal: s.CheckWritable, Sync: s.SyncLog, Logger: s.opts.Logger})
+	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Refusal: s.CheckWritable, Logger: s.opts.Logger})
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.Mode().OnlyReads(), Widen: s.Widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
-		Reserve: s.reserve, Refusal: s.CheckWritable, Hold: holds,
+		Reserve: s.reserve,
 	})
 	s.dispatch.Visibility.OnTrailer, s.dispatch.Visibility.OnPass = s.batches.CatchUp, s.removals.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log

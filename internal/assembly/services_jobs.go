@@ -5,7 +5,6 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -72,10 +71,7 @@ func (s jobsStore) AwaitRoom(ctx context.Context, short *change.RoomError) error
 	return s.retention.Size.AwaitRoomFor(ctx, short)
 }
 
-func (s jobsStore) KeepsLetters() (keeps bool, maxAge time.Duration) {
-	rules := s.retention.Rules()
-	return rules.RefuseWhenFull, rules.MaxAge
-}
+func (s jobsStore) KeepsLetters() bool { return s.retention.Rules().RefuseWhenFull }
 
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.InLog(q) }
 

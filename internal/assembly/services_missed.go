@@ -91,11 +91,14 @@ func (h *missedHolder) Secure(ctx context.Context, d service.Deletion) error {
 		_ = s.ShareOffsets() // a store that no longer leads does not delete either
 	}
 	start, _ := s.log.Bounds()
-	h.losses = s.findLosses(ctx, groups.Taking{Jobs: d.Urgency == service.Forced, Span: func(q *consumequeue.Queue) backlog.Span {
+	h.losses = s.findLosses(ctx, groups.Taking{Jobs: d.Loses, Span: func(q *consumequeue.Queue) backlog.Span {
 		first, end := s.InLog(q)
 		present, _ := q.MinFor(start) // the queues are trimmed after the last segment of a run, and that reports a failure
 		after, _ := q.MinFor(d.Before)
 		first = max(first, present)
+		if k, ok := s.reader.KeptOf(q); ok && k.First < k.End() {
+			after = min(after, k.First)
+		}
 		span := backlog.Span{ID: q.ID(), First: first, End: max(first, min(after, end))}
 		if _, archived := s.tiered.Bounds(q); archived > first {
 			span.First = min(archived, span.End)

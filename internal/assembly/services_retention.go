@@ -5,13 +5,17 @@ import (
 	"context"
 	"errors"
 	"math"
+	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -20,7 +24,7 @@ import (
 // createRetention creates the retainer, before recovery.
 func (s *Store) createRetention() {
 	rules := &s.opts.Retention
-	files := retention.Files{FS: s.fsys, Log: s.log, Queues: s.queues, Ends: s.ends, Index: s.index, Tx: s.tx}
+	files := retention.Files{FS: s.fsys, Log: s.log, Kept: s.kept, Queues: s.queues, Ends: s.ends, Index: s.index, Tx: s.tx}
 	s.retention = retention.New(retainedStore{s}, files, rules, s.opts.Logger)
 	s.retention.Reclaims.Store(!s.Mode().Holds() || rules.Automatic())
 }
@@ -32,7 +36,9 @@ func (s *Store) attachRetention() {
 		holders = append(holders, h)
 	}
 	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, boundsHolder{store: s}, &missedHolder{store: s})
-	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Reserve: s.reserve, Holders: holders})
+	s.retention.Attach(retention.Engine{
+		Store: serviceStore{s.writer, s}, Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Reserve: s.reserve, Holders: holders,
+	})
 }
 
 // retainedStore is a store as retention sees it.
@@ -41,6 +47,8 @@ type retainedStore struct{ store *Store }
 func (r retainedStore) Now() int64               { return r.store.Now() }
 func (r retainedStore) Leads() bool              { return r.store.leads() }
 func (r retainedStore) Agree(before int64) error { return r.store.allowExpiry(before) }
+func (r retainedStore) Agreed() int64            { return 0 }
+func (r retainedStore) MayKeep() bool            { return r.store.CheckUpgraded() == nil }
 func (r retainedStore) Removed() <-chan struct{} { return r.store.removals.Removed() }
 
 func (r retainedStore) Tidy()             { r.store.compactor.Hurry() }
@@ -61,19 +69,43 @@ func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
 	return s.WaitWritten(ctx)
 }
 
-func (r retainedStore) DeadEnd() int64 { return r.store.removals.DeadEnd(r.store.jobs.IsParking) }
+func (r retainedStore) LastRemoval() int64 { return r.store.removals.LastRemoval() }
 
-func (r retainedStore) SpentEnd() int64 { return r.store.removals.SpentEnd(r.store.jobs.IsParking) }
+// Served leaves out the store's own topics, whose services name what they need. A compacted topic has its own files, which get
+// each segment's messages before it goes.
+func (r retainedStore) Served(q *consumequeue.Queue) (span kept.Span) {
+	s := r.store
+	if names.OfStore(q.Topic()) || strings.HasPrefix(q.Topic(), names.RetryPrefix) && s.jobs.IsParking(q) {
+		return span
+	}
+	span.From, span.To = s.InLog(q)
+	if a := s.ArchiveOf(q); a != nil && s.compactor.Has(q.Topic()) {
+		k, _ := s.reader.KeptOf(q)
+		span = kept.Span{From: max(span.From, a.End()), To: k.End()}
+	}
+	return span
+}
 
-func (r retainedStore) FirstUnconsumed() (int64, string) { return r.store.removals.FirstUnconsumed() }
+func (r retainedStore) Unconsumed() map[*consumequeue.Queue]removals.Unread {
+	return r.store.removals.Unconsumed()
+}
+
+func (r retainedStore) CountMissed(ctx context.Context, taken map[*consumequeue.Queue]kept.Span) (stored func()) {
+	var trims []catalog.Entry
+	for q, span := range taken {
+		if !r.store.compactor.Has(q.Topic()) {
+			trims = append(trims, catalog.Entry{Name: q.Topic(), QueueID: q.ID(), Before: span.To})
+		}
+	}
+	if len(trims) == 0 {
+		return func() {}
+	}
+	return r.store.countTrims(ctx, trims)
+}
 
 func (r retainedStore) Laggards(before int64) []string { return r.store.removals.Laggards(before) }
 
 func (r retainedStore) PublishOffsets(ctx context.Context) { r.store.jobs.PublishOffsets(ctx) }
-
-func (r retainedStore) PassBlocked(ctx context.Context, before int64) {
-	r.store.jobs.PassBlocked(ctx, before)
-}
 
 func (r retainedStore) TrimAged(ctx context.Context) error {
 	s, rules := r.store, r.store.retention.Rules()
@@ -111,7 +143,8 @@ func (r retainedStore) Unarchived(q *consumequeue.Queue, from, to int64) int64 {
 }
 
 func (r retainedStore) NeedsFiles(q *consumequeue.Queue) bool {
-	return names.ReadByStore(q.Topic()) || q.Topic() == names.TimerTopic || r.store.tiered != nil || r.store.encoder.Compacted.Has(q.Topic())
+	_, isKept := r.store.reader.KeptOf(q)
+	return isKept || names.ReadByStore(q.Topic()) || q.Topic() == names.TimerTopic || r.store.tiered != nil || r.store.encoder.Compacted.Has(q.Topic())
 }
 
 func (r retainedStore) HasDeletedTopics() bool { return r.store.removals.LastDeletion() > 0 }

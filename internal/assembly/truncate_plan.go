@@ -84,8 +84,7 @@ func (t *truncatedQueues) Oldest(name names.Queue) int64 {
 	if q == nil {
 		return 0
 	}
-	start, _ := t.of.log.Bounds()
-	first, err := q.MinFor(start)
+	first, err := t.of.reader.MinFor(q, t.of.reader.Oldest())
 	t.err = cmp.Or(t.err, err)
 	return first
 }

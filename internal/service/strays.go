@@ -59,13 +59,20 @@ func (s *Strays) Find(q *consumequeue.Queue, at int64) (_ Stray, found bool, _ e
 	return stray, found && physical >= start, err
 }
 
-// First returns the first queue offset of a queue, or that of a stray from a queue offset on. A damaged unit at the beginning
-// of a queue passes for an expired one. The queue may be nil.
-func (s *Strays) First(q *consumequeue.Queue, from int64) (first int64, _ error) {
+// First returns the first queue offset of a queue with its kept messages, or that of a stray from a queue offset on. A damaged unit at
+// the beginning of a queue passes for an expired one. The queue may be nil.
+func (s *Strays) First(q *consumequeue.Queue, from int64) (int64, error) {
 	if q == nil {
 		return 0, nil
 	}
-	first, _ = q.Bounds()
+	first, _ := q.Bounds()
+	first, err := s.Before(q, first, from)
+	held, _ := s.store.Reader().BoundsOf(q)
+	return min(first, held), err
+}
+
+// Before lowers the first queue offset in the log to that of a stray, but not below from.
+func (s *Strays) Before(q *consumequeue.Queue, first, from int64) (int64, error) {
 	for at := first - 1; at >= from && !s.expired(q, at); at-- {
 		if _, found, err := s.Find(q, at); err != nil {
 			return first, err

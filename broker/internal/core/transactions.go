@@ -81,10 +81,10 @@ func (c *Transactions) checkPrepared(end *EndRequest) error {
 // topicOf returns the topic of the transaction that a request would end. It waits for dispatch, because only then can the store
 // tell a prepared message from a look-alike within a body.
 func (c *Transactions) topicOf(ctx context.Context, end *EndRequest) (string, error) {
-	if start, _ := c.store.Bounds(); 0 <= end.PreparedOffset && end.PreparedOffset < start {
+	m, err := c.parts().MessageAt(end.PreparedOffset)
+	if start, _ := c.store.Bounds(); errors.Is(err, rocketstore.ErrNotFound) && 0 <= end.PreparedOffset && end.PreparedOffset < start {
 		return c.topicOfCopy(ctx, end.Number)
 	}
-	m, err := c.parts().MessageAt(end.PreparedOffset)
 	if errors.Is(err, rocketstore.ErrNotFound) || errors.Is(err, rocketstore.ErrCorrupt) {
 		return "", errNoPrepared
 	}

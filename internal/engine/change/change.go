@@ -39,8 +39,6 @@ type Change struct {
 	Admitted bool
 	// Replaces says that the change turns as many bytes into garbage as it adds. So it may pass a limit, unless a group fills the store.
 	Replaces bool
-	// Moves marks the copies that retention makes.
-	Moves bool
 	// Reserve says how much of the reserve the change may take on a full disk. Any use also exempts it from a limit on the directory.
 	Reserve reserve.Use
 	// Results receives one result for each run that was stored, even if the change fails.

@@ -1,12 +1,15 @@
 package reader
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -48,8 +51,7 @@ func (rd *Reader) Has(q *consumequeue.Queue, at, physical int64) bool {
 		return true
 	}
 	k, _ := rd.KeptOf(q)
-	run, ok := k.From(at)
-	return ok && run.From == at
+	return k.Has(at)
 }
 
 // BoundsOf returns the queue offsets of the first message that the store has of a queue, and after the last. Consumers may not see
@@ -143,7 +145,11 @@ func (rd *Reader) readCopyOf(q *consumequeue.Queue, at, offset int64) (commitlog
 
 // mayBeKept follows a read of the log.
 func (rd *Reader) mayBeKept(offset int64, err error) bool {
-	return err != nil && offset < rd.kept.List().Boundary && errors.Is(err, mappedfile.ErrOutOfRange)
+	if err == nil {
+		return false
+	}
+	start, _ := rd.log.Bounds()
+	return offset < start && !rd.kept.List().IsEmpty() && errors.Is(err, mappedfile.ErrOutOfRange)
 }
 
 // copyKept returns the record that find puts into a chunk, or else the error gone.
@@ -179,4 +185,16 @@ func (rd *Reader) Peek(offset int64) (commitlog.Header, error) {
 		Size: r.Size, QueueID: r.QueueID, QueueOffset: r.QueueOffset, SysFlag: r.SysFlag,
 		StoreTimestamp: r.StoreTimestamp, PreparedTransactionOffset: r.PreparedTransactionOffset,
 	}, err
+}
+
+// IndexKeys returns what the index gets of a record.
+func (rd *Reader) IndexKeys(r *commitlog.Record) index.Keys { return derive.IndexKeys(rd.deriver, r) }
+
+// UnitOf returns the unit that a record has in its own queue.
+func (rd *Reader) UnitOf(r *commitlog.Record) (u consumequeue.Unit) {
+	_ = rd.deriver.Units(r, func(p derive.Placement) error { // it fails only if this function does
+		u = cmp.Or(u, p.Unit)
+		return nil
+	})
+	return u
 }

@@ -34,13 +34,7 @@ func (w *Writer) AwaitRoom(ctx context.Context, c *change.Change, more int64) (c
 // admit lets a change pass the limits on size, and returns its claim.
 func (w *Writer) admit(ctx context.Context, c *change.Change) (claim int64, err error) {
 	l := w.Size.limits.Load()
-	if c.Moves { // a copy must not start the next run, or that would never end
-		return 0, nil
-	}
 	if !l.hasStop() {
-		if c.Reserve == reserve.None && len(c.Runs) > 0 {
-			w.Size.countAdd(l)
-		}
 		w.Size.keepUp(ctx, l, !c.Urgent && !c.Admitted)
 		return 0, nil
 	}
@@ -48,9 +42,6 @@ func (w *Writer) admit(ctx context.Context, c *change.Change) (claim int64, err 
 	if adds := c.Reserve == reserve.None && !c.Admitted && len(c.Runs) > 0; adds {
 		claim, err = w.claimFor(ctx, c, w.Size.fromLog(l, files))
 	} else {
-		if c.Admitted && c.Reserve == reserve.None {
-			w.Size.Added.Add(int64(len(c.Records)))
-		}
 		w.Size.Doubt()
 		w.Size.keepUp(ctx, l, false)
 	}
@@ -78,7 +69,6 @@ func (w *Writer) claimFor(ctx context.Context, c *change.Change, more int64) (cl
 func (w *Writer) admitPlain(ctx context.Context, m *message.Message, q *consumequeue.Queue) (claim int64, err error) {
 	l := w.Size.limits.Load()
 	if !l.hasStop() {
-		w.Size.countAdd(l)
 		w.Size.keepUp(ctx, l, true)
 		return 0, nil
 	}
@@ -107,13 +97,4 @@ func (w *Writer) charge(files int64) {
 	if files > 0 {
 		w.Size.Charged.Add(files)
 	}
-}
-
-// countMove adds a stored change to [SizeWatch.Moved], with the rest of a segment that it has left empty.
-func (w *Writer) countMove(c *change.Change, endBefore int64) {
-	size, at := int64(len(c.Records)), c.Results[0].PhysicalOffset
-	if at%w.Log.SegmentSize() == 0 {
-		size += min(size, at-endBefore)
-	}
-	w.Size.Moved.Add(size)
 }

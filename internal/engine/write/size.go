@@ -47,7 +47,6 @@ type Limits struct {
 	Largest   int64 // bytes of the largest change that retention could keep
 	QueueCost int64 // bytes of the files of a new queue
 	Charged   int64 // the value of [SizeWatch.Charged] up to which queues take nothing from the log
-	Advance   int64 // Stop rises by the bytes that retention moves, up to this many, because their old segment is about to go
 
 	Full   error     // for what is refused
 	Stuck  bool      // deletion cannot make room, so a write past Stop fails at once
@@ -66,8 +65,7 @@ type SizeWatch struct {
 	End      func() int64  // returns the end of the log
 
 	Charged atomic.Int64 // bytes of all queue files that writes have begun under a Stop
-	Moved   atomic.Int64 // bytes of the log that the moves of retention have taken
-	Added   atomic.Int64 // grows with each write that adds
+	Steps   atomic.Int64 // grows while retention works
 	Wanted  atomic.Int64 // bytes beyond Slack that the waiting writes need
 
 	limits  atomic.Pointer[setLimits]
@@ -78,13 +76,12 @@ type SizeWatch struct {
 
 type setLimits struct {
 	Limits
-	moved    int64         // SizeWatch.Moved when they were set
 	replaced chan struct{} // closed when the next limits are set
 }
 
 // Set moves the limits and releases the waiting writes.
 func (w *SizeWatch) Set(l Limits) {
-	old := w.limits.Swap(&setLimits{Limits: l, moved: w.Moved.Load(), replaced: make(chan struct{})})
+	old := w.limits.Swap(&setLimits{Limits: l, replaced: make(chan struct{})})
 	if old != nil {
 		close(old.replaced)
 	}
@@ -117,7 +114,7 @@ func (w *SizeWatch) BeginLook() int64 { return w.looks.Add(1) }
 
 // level returns the end of the log, corrected by what else has happened to the directory since the limits were set.
 func (w *SizeWatch) level(l *setLimits) int64 {
-	return w.End() + max(0, w.Charged.Load()-l.Charged) - min(w.Moved.Load()-l.moved, l.Advance)
+	return w.End() + max(0, w.Charged.Load()-l.Charged)
 }
 
 // fromLog returns how much of the log's room some bytes of new queue files would take.
@@ -132,13 +129,6 @@ func (w *SizeWatch) wake() { wait.Signal(w.Exceeded) }
 
 // hasStop reports whether writes need a claim.
 func (l *Limits) hasStop() bool { return l.Stop != math.MaxInt64 }
-
-// countAdd counts a write that adds without a claim. Only a limit needs that.
-func (w *SizeWatch) countAdd(l *setLimits) {
-	if l.Wake != math.MaxInt64 {
-		w.Added.Add(1)
-	}
-}
 
 // keepUp starts a deletion if the log is too long. It waits a moment if deletion is far behind, and the caller may wait.
 func (w *SizeWatch) keepUp(ctx context.Context, l *setLimits, mayWait bool) {
@@ -192,7 +182,6 @@ func (w *SizeWatch) AwaitRoomFor(ctx context.Context, short *change.RoomError) e
 func (w *SizeWatch) Release(claim int64) {
 	if claim > 0 {
 		w.claimed.Add(-claim)
-		w.Added.Add(claim)
 	}
 }
 
@@ -280,7 +269,7 @@ type roomWait struct {
 	look       int64     // the number of the last look then
 	progressed time.Time // when deletion was last seen to work
 	stop       int64     // Limits.Stop then
-	moved      int64     // SizeWatch.Moved then
+	steps      int64     // SizeWatch.Steps then
 	wanted     int64     // its part of SizeWatch.Wanted
 }
 
@@ -306,12 +295,12 @@ func (r *roomWait) believes(w *SizeWatch, l *setLimits) bool {
 
 // once waits until the write may fit. It returns false if the write has waited long enough.
 func (r *roomWait) once(ctx context.Context, w *SizeWatch, l *setLimits, size int64, v verdict) bool {
-	now, moved := time.Now(), w.Moved.Load()
+	now, steps := time.Now(), w.Steps.Load()
 	if r.began.IsZero() {
-		r.began, r.look, r.progressed, r.stop, r.moved = now, w.looks.Load(), now, l.Stop, moved
+		r.began, r.look, r.progressed, r.stop, r.steps = now, w.looks.Load(), now, l.Stop, steps
 	}
-	if l.Stop > r.stop || moved > r.moved {
-		r.progressed, r.stop, r.moved = now, l.Stop, moved
+	if l.Stop > r.stop || steps > r.steps {
+		r.progressed, r.stop, r.steps = now, l.Stop, steps
 	}
 	abandoned := ctx.Err() != nil && now.Sub(r.began) >= longestStall // a put with an ended context is stored too
 	if abandoned || now.Sub(r.progressed) >= longestStop {

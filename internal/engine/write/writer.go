@@ -60,15 +60,11 @@ func (w *Writer) Apply(ctx context.Context, c *change.Change) error {
 		return err
 	}
 	defer w.Size.Release(claim)
-	end := w.Log.Queue().Written()
 	if w.Propose != nil {
 		err = w.applyAsMember(ctx, c)
 	} else {
 		err = w.applyAlone(ctx, c)
 		w.noteBeginning()
-	}
-	if c.Moves && len(c.Results) > 0 {
-		w.countMove(c, end)
 	}
 	return err
 }

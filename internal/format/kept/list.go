@@ -128,3 +128,9 @@ func (r Run) Within(s Span) Run {
 	from := max(r.From, s.From)
 	return Run{Span{from, min(r.To, s.To)}, r.File, r.Row + from - r.From}
 }
+
+// Has reports whether the message at a queue offset is kept.
+func (q Queue) Has(at int64) bool {
+	run, ok := q.From(at)
+	return ok && run.From == at
+}

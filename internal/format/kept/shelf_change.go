@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // The list exists before the first kept file, and until the last one is gone. So a file without a list shows damage, and a file
@@ -30,13 +31,29 @@ func (s *Shelf) Create(fill func(to io.Writer, number int64) error) error {
 	if err != nil {
 		return err
 	}
-	if err = fill(io.NewOffsetWriter(f, 0), number); err == nil {
+	if err = fill(&syncingWriter{file: f}, number); err == nil {
 		err = f.Sync()
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
 	return s.fsys.SyncDir(layout.CommitLog)
+}
+
+// syncingWriter writes a file from its start, and syncs it in small parts. One large sync would hold up those of the log.
+type syncingWriter struct {
+	file            mappedfile.File
+	written, synced int64
+}
+
+const syncEvery = 1 << 20 // bytes
+
+func (w *syncingWriter) Write(b []byte) (int, error) {
+	n, err := w.file.WriteAt(b, w.written)
+	if w.written += int64(n); err == nil && w.written-w.synced >= syncEvery {
+		w.synced, err = w.written, w.file.Sync()
+	}
+	return n, err
 }
 
 // Commit replaces the list durably. [Shelf.Tidy] then deletes the files that it no longer has.

@@ -184,8 +184,8 @@ func (s *Shelf) Hits(hash uint32, before int64) (hits []int64, next int64, _ err
 	return hits, next, err
 }
 
-// Weigh returns the bytes that a run takes in its file, with its share of the tables. If the file cannot be read, it guesses.
-func (s *Shelf) Weigh(run Run) int64 {
+// weigh returns the bytes that a run takes in its file, with its share of the tables. If the file cannot be read, it guesses.
+func (s *Shelf) weigh(run Run) int64 {
 	r := s.begin()
 	defer r.end()
 	f, rows := r.FileOf(run), run.To-run.From

@@ -88,7 +88,7 @@ func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 		return nil
 	}
 	if l.read < 0 {
-		first, end := q.Bounds()
+		first, end := rd.BoundsOf(q)
 		at, err := ages.Younger(l.ids.window, now.Now()).First(rd.Times(q, now), first, end)
 		if err != nil {
 			return err
@@ -97,8 +97,8 @@ func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 	}
 	youngest := int64(math.MinInt64) // an id is as young as those before it
 	for ; ctx.Err() == nil; l.read++ {
-		first, end := q.Bounds() // for each trailer, because retention may move ids to the end meanwhile, and delete their segment
-		l.read = max(l.read, first)
+		first, end := rd.BoundsOf(q)
+		l.read = rd.SkipGap(q, max(l.read, first))
 		if l.read >= end {
 			break
 		}

@@ -126,9 +126,6 @@ func (l *Service) RecordRoom() int64 { return min(256<<10, l.store.Encoder().Max
 // Hurry makes the draft's change urgent.
 func (d *Draft) Hurry() { d.change.Urgent = true }
 
-// Move marks the draft as a copy that retention makes and waits for.
-func (d *Draft) Move() { d.change.Urgent, d.change.Moves = true, true }
-
 // Change returns the draft's records so far.
 func (d *Draft) Change() *change.Change { return d.change }
 

@@ -26,13 +26,9 @@ const defaultWindow = 10 * time.Minute
 type Options struct {
 	// Window is how long ids are remembered; 0 means the default.
 	Window time.Duration
-	// Hold reports whether the store must not append by itself.
-	Hold func() bool
 	// Refusal returns why the store accepts no records at present, or nil.
 	Refusal func() error
-	// Sync makes the log durable.
-	Sync   func() error
-	Logger *slog.Logger
+	Logger  *slog.Logger
 }
 
 // Service implements [service.Service]. Lock order: committing before mu.
@@ -42,7 +38,7 @@ type Service struct {
 	opts  Options
 	asked int64 // the window in the store's options, ms; 0 for the default
 
-	movedTo atomic.Int64 // queue offset of the first trailer whose ids have no copy, as far as is known
+	named atomic.Pointer[idTrailers] // what Name has read, or nil
 
 	// committing is held for reading during a commit. Restore waits for it, so that no test of a condition outlives a
 	// change of leader.
@@ -81,7 +77,7 @@ func (l *Service) Restore() error {
 	defer l.committing.Unlock()
 	l.mu.Lock()
 	l.ids.parts, l.read = nil, -1
-	l.movedTo.Store(0)
+	l.named.Store(new(idTrailers))
 	l.store.Reader().ForgetTimes()
 	l.mu.Unlock()
 	return l.CatchUp()
@@ -111,13 +107,13 @@ func (l *Service) trailers() *consumequeue.Queue {
 // storedTrailer is a trailer from the log.
 type storedTrailer struct {
 	batchlog.Trailer
-	number, physical, size int64 // queue offset; physical offset; bytes of the body
-	committed              int64 // ms; the store time, unless retention has moved the ids
-	moved                  bool
+	number, physical int64 // queue offset; physical offset
+	committed        int64 // ms; the store time, unless an earlier release has moved the ids
+	moved            bool
 }
 
 func decode(r *commitlog.Record) (n storedTrailer, err error) {
-	n.number, n.physical, n.size = r.QueueOffset, r.PhysicalOffset, int64(len(r.Body))
+	n.number, n.physical = r.QueueOffset, r.PhysicalOffset
 	n.committed, n.moved = batchlog.CommitTime(r)
 	n.Trailer, err = batchlog.DecodeTrailer(r.Body)
 	return n, err
@@ -125,7 +121,7 @@ func decode(r *commitlog.Record) (n storedTrailer, err error) {
 
 // trailerAt returns the trailer at a queue offset. A deleted or damaged trailer is empty, so that it blocks no others.
 func (l *Service) trailerAt(q *consumequeue.Queue, at int64, read reader.ReadFunc) (n storedTrailer, err error) {
-	u, err := q.Get(at)
+	u, err := l.store.Reader().Unit(q, at)
 	if err == nil && !u.IsFiller() {
 		r, v, readErr := read(q, at, &u)
 		if err = readErr; err == nil {

@@ -165,7 +165,7 @@ func (a *admission) checkTimers(ctx context.Context) error {
 func (a *admission) checkDelayed(ctx context.Context) error {
 	for of := range a.store.Reader().Queues(names.ScheduleTopic) {
 		q, level := names.Queue{Topic: names.ScheduleTopic, ID: of.ID()}, delays.LevelOf(a.source, a.store.Progress().Delay(int(of.ID())+1))
-		first, end := of.Bounds()
+		first, end := a.store.Reader().BoundsOf(of)
 		for at := max(first, level.First(), a.checked[q]); at < end; at++ {
 			if !level.Waits(at) {
 				continue

@@ -162,7 +162,7 @@ func (s *Service) Secure(ctx context.Context, d service.Deletion) error {
 // only this copy fills the disk.
 func (s *Service) copyDue(ctx context.Context, d service.Deletion) error {
 	upTo := int64(math.MaxInt64)
-	if d.Tight > 0 {
+	if d.Tight {
 		upTo = d.Before
 	}
 	check := func(q *queue, err error) error {

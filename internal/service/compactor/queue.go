@@ -222,7 +222,7 @@ func (q *queue) readLogged(at int64, visit visitor) error {
 	defer entries.Put(e)
 	*e = compactlog.Entry{QueueOffset: at}
 	var v mappedfile.View
-	u, err := source.Get(at)
+	u, err := rd.Unit(source, at)
 	if err == nil && !u.IsFiller() {
 		e.Record, v, err = rd.RecordOf(source, at, &u)
 	}

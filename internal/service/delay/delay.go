@@ -214,8 +214,8 @@ func (s *Service) review(ctx context.Context, from int64) error {
 	src, oldest := rd.Source(), end
 	defer src.Release()
 	for q := range rd.Queues(names.ScheduleTopic) {
-		first, next := q.Bounds()
-		if at := max(first, tables.Delay(int(q.ID())+1).Offset); at < next {
+		first, next := rd.BoundsOf(q)
+		if at := rd.SkipGap(q, max(first, tables.Delay(int(q.ID())+1).Offset)); at < next {
 			if r, _ := src.Record(q.Topic(), q.ID(), at); r != nil {
 				oldest = min(oldest, r.PhysicalOffset)
 			} else {
@@ -233,16 +233,3 @@ func (s *Service) review(ctx context.Context, from int64) error {
 
 // Settled returns the physical offset before which the saved progress has all deliveries.
 func (s *Service) Settled() int64 { return min(s.late.Settled(), s.store.Progress().Settled()) }
-
-// Pending counts the messages that still wait.
-func (s *Service) Pending(service.Deletion) (service.Pending, error) {
-	levels := s.resumeLevels()
-	return func(from, to int64, n *service.Counts) error {
-		for _, l := range levels {
-			if err := l.countWaiting(from, to, n); err != nil {
-				return err
-			}
-		}
-		return nil
-	}, nil
-}

@@ -111,7 +111,7 @@ func (l *level) pass(ctx context.Context, q *consumequeue.Queue) (next time.Dura
 		}
 		to := l.next + 1
 		for ; to < end; to++ {
-			if u, err := q.Get(to); err != nil || u.TagsCode-l.store.Now() <= longest {
+			if u, err := l.store.Reader().Unit(q, to); err != nil || u.TagsCode-l.store.Now() <= longest {
 				break
 			}
 		}
@@ -153,10 +153,13 @@ func (l *level) postpone(w waitingRun) {
 // until that message is due, which are 0 if the pass ran out of time or room.
 func (l *level) deliverRun(ctx context.Context, q *consumequeue.Queue, run waitingRun) (at, rest int64, err error) {
 	for at = run.from; at < run.to && ctx.Err() == nil; at++ {
+		if at = l.store.Reader().SkipGap(q, at); at >= run.to {
+			return run.to, 0, nil
+		}
 		if time.Since(l.began) > timeSlice || len(l.staged.Records) >= maxStaged {
 			return at, 0, nil
 		}
-		u, err := q.Get(at)
+		u, err := l.store.Reader().Unit(q, at)
 		if rd := l.store.Reader(); rd.CanRepair() && err == nil && !u.IsFiller() && l.timeUntilDue(q, u) <= 0 {
 			u, err = rd.RepairDelayed(q, at, u)
 		}
@@ -201,7 +204,7 @@ func (l *level) progress(q *consumequeue.Queue) progress.Delay {
 		p.Offset = min(p.Offset, w.from)
 		p.After.Except = append(p.After.Except, [2]int64{w.from, w.to})
 	}
-	if u, err := q.Get(l.next - 1); err == nil {
+	if u, err := l.store.Reader().Unit(q, l.next-1); err == nil {
 		p.After.Last = u.PhysicalOffset
 	}
 	return p

@@ -135,7 +135,7 @@ func (s *Service) queueOffset(r *restore, key pops.GroupQueueKey, physical int64
 	if known || q == nil {
 		return at, nil
 	}
-	at, err := q.MinFor(physical)
+	at, err := s.store.Reader().MinFor(q, physical)
 	if err != nil {
 		return 0, err
 	}

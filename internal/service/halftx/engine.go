@@ -246,7 +246,7 @@ func (e *Engine) isQueued(topic string, h halves.Half) bool {
 	if q == nil {
 		return false
 	}
-	u, err := q.Get(h.Number)
+	u, err := e.store.Reader().Unit(q, h.Number)
 	return err == nil && u.PhysicalOffset == h.PhysicalOffset
 }
 

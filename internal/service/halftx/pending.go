@@ -3,9 +3,9 @@ package halftx
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
@@ -29,60 +29,53 @@ func (e *Engine) current() (*Engine, error) {
 	return e, e.refresh()
 }
 
-// Pending counts the open transactions, including those whose units are damaged.
-func (e *Engine) Pending(service.Deletion) (service.Pending, error) {
+// Name adds the open transactions. No op message needs to stay: the half message that it ends is left out.
+func (e *Engine) Name(ctx context.Context, d service.Deletion, live *service.Live) error {
 	saved := e.stored(names.HalfTopic)
-	foreign, err := e.listForeign(context.Background(), (*halves.Foreign).Open)
+	foreign, err := e.listForeign(ctx, (*halves.Foreign).Open)
 	if err == nil {
 		e, err = e.current()
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var offsets []int64
+	rd := e.store.Reader()
 	for _, h := range foreign {
-		offsets = append(offsets, h.PhysicalOffset)
-	}
-	for h := range e.set.all() {
-		if h.Number >= saved { // RocketMQ 4 gives a transaction up by moving the progress past it
-			offsets = append(offsets, h.PhysicalOffset)
-		}
-	}
-	slices.Sort(offsets)
-	readable, strays := transaction.Pending(e.store.Reader(), offsets), e.pendingStrays()
-	return func(from, to int64, n *service.Counts) error {
-		if err := readable(from, to, n); err != nil {
+		if err := transaction.Pin(rd, h.PhysicalOffset, d, live); err != nil {
 			return err
 		}
-		return strays(from, to, n)
-	}, nil
+	}
+	q := rd.Queue(names.HalfTopic, 0)
+	for h := range e.set.all() {
+		if h.Number >= saved && rd.Has(q, h.Number, h.PhysicalOffset) { // RocketMQ 4 gives a transaction up by moving the progress past it
+			live.AddOne(q, h.Number, service.Counts{Transactions: 1})
+		}
+	}
+	return e.nameUnreadable(q, live)
 }
 
-// pendingStrays counts the unreadable half messages that the log has intact, unless an op message or a copy has ended them.
-func (e *Engine) pendingStrays() service.Pending {
-	unreadable, queue := e.set.unreadableNumbers(), e.store.Reader().Queue(names.HalfTopic, 0)
+// nameUnreadable adds the unreadable half messages that the log has intact, unless an op message or a copy has ended them.
+func (e *Engine) nameUnreadable(q *consumequeue.Queue, live *service.Live) error {
 	withStrays := sync.OnceValues(func() (*halfSet, error) {
 		other := e.fromProgress(slog.New(slog.DiscardHandler)) // e has reported the damage
 		other.readsStrays = true
 		return other.set, other.refresh()
 	})
-	return func(from, to int64, n *service.Counts) error {
-		for _, number := range unreadable {
-			stray, found, err := e.strays.Find(queue, number)
-			if err != nil {
-				return err
-			}
-			if !found || stray.Holds < from || stray.Holds >= to {
-				continue
-			}
-			set, err := withStrays()
-			if err != nil {
-				return err
-			}
-			if h, ok := set.from(number); ok && h.Number == number {
-				n.Transactions++
-			}
+	for _, number := range e.set.unreadableNumbers() {
+		stray, found, err := e.strays.Find(q, number)
+		if err != nil {
+			return err
 		}
-		return nil
+		if !found {
+			continue
+		}
+		set, err := withStrays()
+		if err != nil {
+			return err
+		}
+		if h, ok := set.from(number); ok && h.Number == number {
+			live.Pins = append(live.Pins, service.Pin{Physical: stray.Holds, Counts: service.Counts{Transactions: 1}})
+		}
 	}
+	return nil
 }

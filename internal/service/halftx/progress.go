@@ -29,7 +29,7 @@ func (e *Engine) read() error {
 	_, endHalves := rd.QueueBounds(names.HalfTopic, 0)
 	ops, queue := rd.Queue(names.OpTopic, 0), rd.Queue(names.HalfTopic, 0)
 	for at, ok := e.set.nextHalf(endHalves); ok; at, ok = e.set.nextHalf(endHalves) {
-		u, err := queue.Get(at)
+		u, err := rd.Unit(queue, at)
 		var h *halves.Half
 		describe := func(r *commitlog.Record) {
 			read := halves.Of(r)

@@ -79,7 +79,7 @@ func (q *Queue) Load(r *Request) (jobs int, unread int64) {
 	defer g.mu.Unlock()
 	for _, gq := range g.Queues {
 		if gq.Watched && r.reads(gq) {
-			first, end := g.Store.Reader().QueueBounds(gq.Topic, gq.ID)
+			first, end := g.Store.Visible(g.Store.Reader().Queue(gq.Topic, gq.ID))
 			unread += max(0, end-max(first, gq.Next))
 		}
 	}

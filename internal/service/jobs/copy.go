@@ -28,14 +28,14 @@ var errForeign = fmt.Errorf("the copy belongs to another group: %w", mappedfile.
 var errNotQueued = errors.New("the message of a job has not reached its queue yet")
 
 // unitAt returns the unit of a message. If there is none and none will come, the error matches mappedfile.ErrOutOfRange.
-func unitAt(q *consumequeue.Queue, at int64) (consumequeue.Unit, error) {
+func (s *shared) unitAt(q *consumequeue.Queue, at int64) (consumequeue.Unit, error) {
 	if q == nil {
 		return consumequeue.Unit{}, mappedfile.ErrOutOfRange
 	}
 	if _, end := q.Bounds(); ends.Of(q, end) <= at && at < q.NextOffset() {
 		return consumequeue.Unit{}, errNotQueued
 	}
-	u, err := q.Get(at)
+	u, err := s.Store.Reader().Unit(q, at)
 	if err == nil && u.IsFiller() {
 		err = mappedfile.ErrOutOfRange
 	}
@@ -106,7 +106,7 @@ func (s *Stored) takeRank(at int64) {
 // ReadAt reads the message at a queue offset of one of the group's queues. It does not need mu.
 func (g *Group) ReadAt(k pops.QueueKey, at int64, to *Stored) error {
 	q := g.Store.Reader().Queue(g.TopicOf(k.From), k.ID)
-	u, err := unitAt(q, at)
+	u, err := g.unitAt(q, at)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (g *Group) readJob(j *board.Job, to *Stored) error {
 		return mappedfile.ErrOutOfRange
 	}
 	q := g.Store.Reader().Queue(j.Queue.Topic, j.Queue.ID)
-	u, err := unitAt(q, j.Offset)
+	u, err := g.unitAt(q, j.Offset)
 	if err != nil {
 		return err
 	}

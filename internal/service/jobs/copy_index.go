@@ -65,7 +65,7 @@ func (x *copyIndex) add(src source, gq *board.Queue) error {
 			from = min(from, at)
 		}
 	}
-	for at := max(from, first); at < end; at++ {
+	for at := range state.Offsets(src, gq.Topic, gq.ID, max(from, first), end) {
 		x.next[gq] = at
 		if !gq.IsUnfinished(at) {
 			continue

@@ -184,8 +184,8 @@ func (s *Service) restoreNewLoss(ctx context.Context) {
 	}
 }
 
-// validRestores returns the marks of the restored losses whose damage may still be in the log.
+// validRestores returns the marks of the restored losses whose damage may still be in the store.
 func (s *Service) validRestores(t *groupTable) []pops.Mark {
-	start, _ := s.Store.Reader().Bounds()
-	return slices.DeleteFunc(slices.Clone(t.restored), func(m pops.Mark) bool { return m.Deadline < start })
+	oldest := s.Store.Reader().Oldest()
+	return slices.DeleteFunc(slices.Clone(t.restored), func(m pops.Mark) bool { return m.Deadline < oldest })
 }

@@ -76,9 +76,7 @@ func (g *Group) spareEdit() *Edit {
 func (g *Group) keepEdit(e *Edit) { g.keptEdit = e }
 
 func (e *Edit) full() bool {
-	// A batch that does not fit leaves the rest of its segment empty, which would waste much of what a move frees.
-	fillsSegments := e.Group.moving != reserve.None && int64(e.bytes) >= e.Group.Store.Encoder().MaxRun/8
-	return len(e.jobs) >= maxEditJobs || e.bytes >= maxEditBytes || fillsSegments
+	return len(e.jobs) >= maxEditJobs || e.bytes >= maxEditBytes
 }
 
 // Claim keeps others from editing a job until the edit ends, and is then like Then.
@@ -129,7 +127,7 @@ func (e *Edit) addOffset(gq *board.Queue, offset int64) {
 	if gq.From != pops.FromTopic { // a retry copy keeps its segment until the offset has passed it
 		q := e.Group.Store.Reader().Queue(gq.Topic, gq.ID)
 		first, _ := e.Group.Store.Visible(q)
-		if u, err := unitAt(q, max(first, gq.Saved)); err == nil && offset > max(first, gq.Saved) {
+		if u, err := e.Group.unitAt(q, max(first, gq.Saved)); err == nil && offset > max(first, gq.Saved) {
 			e.use = max(e.use, service.ReserveUse(e.Group.Store, u.PhysicalOffset))
 		}
 	}
@@ -224,10 +222,8 @@ func (e *Edit) Commit(ctx context.Context) error {
 		return err
 	}
 	e.list()
-	e.draft.MayUse(cmp.Or(e.Group.moving, min(e.limit, max(e.use, reserve.Completing))))
-	if e.Group.moving != reserve.None {
-		e.draft.Move()
-	} else if e.Group.fence.Load() > 0 {
+	e.draft.MayUse(min(e.limit, max(e.use, reserve.Completing)))
+	if e.Group.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
 	}
 	e.Group.mu.Unlock()

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
@@ -48,7 +47,6 @@ type Group struct {
 	takenOver   int64 // the sum of the ends of its pull retry queues, when it last took their retries
 	listed      listed
 
-	moving   reserve.Use   // while retention moves jobs: how much of the reserve that may take
 	written  int64         // physical offset after the last stored edit; whoever answers a caller waits for its sync, without mu
 	keptEdit *Edit         // see spareEdit
 	writes   int           // edits in progress

@@ -172,13 +172,13 @@ func (j *Joint) Edit(k pops.Key) *Edit {
 
 // Full reports whether the batch should take no more.
 func (j *Joint) Full() bool {
-	const markSize = 32 // bytes, about
+	const markSize, reviveSize = 32, 1 << 10 // bytes, about
 	size := 0
 	for _, e := range j.edits {
-		size += e.bytes + len(e.revives)*worstRollCost + (len(e.Marks)+len(e.jobs))*markSize
+		size += e.bytes + len(e.revives)*reviveSize + (len(e.Marks)+len(e.jobs))*markSize
 	}
 	most := min(maxJoint, j.Store.Encoder().MaxBatch/2)
-	if j.Use == reserve.None || j.Use == reserve.Freeing { // it must fit under any limit on the disk, and waste little of a segment
+	if j.Use == reserve.None { // it must fit under any limit on the disk, and waste little of a segment
 		most = min(most, j.Store.Encoder().MaxRun/8)
 	}
 	return int64(size) >= most
@@ -217,11 +217,8 @@ func (j *Joint) Commit(ctx context.Context) error {
 		return err
 	}
 	j.Draft.MayUse(j.Use)
-	j.Draft.Hurry() // deletion may wait for the turn
-	if j.Use == reserve.Freeing {
-		j.Draft.Move()
-	}
-	if keeps, _ := j.Store.KeepsLetters(); keeps { // a redrive must work in a store that is full of dead letters
+	j.Draft.Hurry()             // deletion may wait for the turn
+	if j.Store.KeepsLetters() { // a redrive must work in a store that is full of dead letters
 		j.Draft.Change().Replaces = true
 	}
 	j.offsets.markUnsaved()

@@ -86,8 +86,7 @@ func (g *Group) joinAllLines() error { return g.joinLines(math.MaxInt) }
 
 // JoinLine gives a job its line. One whose record is gone gets none: the attempt to hand it out deals with that.
 func (g *Group) JoinLine(j *board.Job) error {
-	logStart, _ := g.Store.Reader().Bounds()
-	if j.Line != nil || j.Queue.Jobs[j.Offset] != j || j.Physical < logStart {
+	if j.Line != nil || j.Queue.Jobs[j.Offset] != j || !g.isStored(j) {
 		return nil
 	}
 	wasPoppedWithoutOrder := j.Queue.From == pops.FromTopic && j.HasPoint() && j.Tries > 0 && !j.HasKeyedPoint()

@@ -57,8 +57,9 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 // leaseOf is Find without a wait. The caller holds mu.
 func (g *Group) leaseOf(q *Queue, r Receipt) (Lease, error) {
 	at := board.Position{From: pops.From(r.Source), ID: r.QueueID, Offset: r.Offset}
-	gq, j := g.ByKey[at.QueueKey], g.Parked[at]
-	if gq != nil && gq.Jobs[r.Offset] != nil {
+	gq := g.ByKey[at.QueueKey]
+	var j *board.Job
+	if gq != nil {
 		j = gq.Jobs[r.Offset]
 	}
 	if j != nil && board.Leased.Has(j.State) && g.answersTo(j, r.Time) {

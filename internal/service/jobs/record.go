@@ -37,7 +37,7 @@ func (e *Edit) recordByMark(j *board.Job, a board.AttemptRecord) {
 func (e *Edit) recordByPoint(j *board.Job, a board.AttemptRecord) {
 	e.addAcksOfKey(j)
 	a = e.dateIfInLine(j, a)
-	points := e.addPoint(j, j.Queue, j.Offset, a)
+	points := e.addPoint(j, a)
 	e.ackPoints(j)
 	e.Claim(j, func() {
 		j.Points = points
@@ -67,9 +67,10 @@ func (e *Edit) countAttempt(j *board.Job) {
 	e.Claim(j, func() { e.Group.SetLogged(j, board.Counted) })
 }
 
-// addPoint enters a job's record, which lies at a queue offset, into the edit's last check point if it fits there, or else into a
-// new one. It returns the job's new list of points.
-func (e *Edit) addPoint(j *board.Job, gq *board.Queue, offset int64, a board.AttemptRecord) []*pops.Point {
+// addPoint enters a job into the edit's last check point if it fits there, or else into a new one. It returns the job's new list
+// of points.
+func (e *Edit) addPoint(j *board.Job, a board.AttemptRecord) []*pops.Point {
+	gq, offset := j.Queue, j.Offset
 	point := e.checkPointOf(j, gq, a)
 	if e.lastPoint > 0 {
 		r := &e.revives[e.lastPoint-1]

@@ -27,6 +27,13 @@ type Removals interface {
 // isRemoved reports whether the message of a job is removed.
 func (g *Group) isRemoved(j *board.Job) bool { return g.removedIn(j.Queue).has(j) }
 
+// isStored reports whether retention has left the message of a job.
+func (g *Group) isStored(j *board.Job) bool {
+	rd := g.Store.Reader()
+	start, _ := rd.Bounds()
+	return j.Physical >= start || rd.Has(rd.Queue(j.Queue.Topic, j.Queue.ID), j.Offset, j.Physical)
+}
+
 // removedPart describes the removed messages of a queue. A retry copy goes with the group's topic.
 type removedPart struct {
 	floor     int64 // queue offset
@@ -144,10 +151,9 @@ func (g *Group) openJobs(gq *board.Queue) iter.Seq[*board.Job] {
 		if len(gq.Jobs) == 0 {
 			return
 		}
-		logStart, _ := g.Store.Reader().Bounds()
 		removed := g.removedIn(gq)
 		for _, j := range gq.Jobs {
-			isGone := j.Physical < logStart || removed.has(j) || g.isPassed(j)
+			isGone := !g.isStored(j) || removed.has(j) || g.isPassed(j)
 			if !isGone && !yield(j) {
 				return
 			}

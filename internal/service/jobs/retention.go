@@ -5,43 +5,36 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// pending holds the unfinished messages of the groups at one moment. Check points and marks follow their messages in the log,
-// so they stay too.
-type pending struct {
-	jobs    []consumequeue.Unit
-	retries []unreadCopies
-}
+// Retention keeps the message of each open job, the check points and marks that lead to it, and the unread messages that stand for
+// jobs: retry copies, those to which a group has gone back, and those behind an ordered job.
+//
+// A kept job may lie before the first message that consumers see. A group finds it there only through its check point or its mark.
+// So a pass first records the jobs that are only in memory, and a fence keeps old messages from becoming jobs meanwhile.
 
-// unreadCopies are the copies in a retry queue that a group has not looked at, the messages to which it has gone back, or those
-// behind an ordered job.
-type unreadCopies struct {
-	queue    *consumequeue.Queue
-	from, to int64
-	except   map[int64]bool
-}
+var oneJob = service.Counts{Jobs: 1}
 
-// groupsForRetention is groups for retention. It also returns the messages to which groups have yet to go back.
-func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*Group, []pops.Range, error) {
+// groupsForRetention returns the groups, and the messages to which they have yet to go back. found may be nil.
+func (s *Service) groupsForRetention(ctx context.Context, found *scan) (_ map[pops.Key]*Group, risked []pops.Range, err error) {
 	t := s.table.Load()
 	if t != nil && !s.awaitsRemedy() {
 		return t.all(), nil, nil
 	}
-	found, err := s.scan(ctx, true)
-	if err != nil {
-		return nil, nil, err
+	if found == nil {
+		if found, err = s.scan(ctx, true); err != nil {
+			return nil, nil, err
+		}
 	}
 	keys, err := found.goingBack(ctx, true)
-	var risked []pops.Range
 	for _, k := range keys {
 		if !found.group(k).forgotten() {
 			risked = append(risked, s.Source().rangesOf(k)...)
@@ -53,145 +46,141 @@ func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*Group, 
 	return found.groups, risked, err
 }
 
-// pendingJobs is pendingOf for all groups. Lost jobs that are not restored yet count too, and cannot move.
-func (s *Service) pendingJobs(ctx context.Context) (all, fixed pending, _ error) {
-	groups, risked, err := s.groupsForRetention(ctx)
-	all, fixed = pendingOf(groups)
-	for _, r := range risked {
-		c := unreadCopies{queue: s.Store.Reader().Queue(r.Topic, r.ID), from: r.From, to: r.To}
-		all.retries, fixed.retries = append(all.retries, c), append(fixed.retries, c)
-	}
-	return all, fixed, err
-}
-
-// pendingOf returns all pending messages of some groups, and those of them that retention cannot move.
-func pendingOf(groups map[pops.Key]*Group) (all, fixed pending) {
-	for _, g := range groups {
-		now := g.Store.Now()
-		g.mu.Lock()
-		g.Complain(g.joinAllLines())
-		for _, gq := range g.Queues {
-			for _, j := range gq.Jobs {
-				if g.isRemoved(j) {
-					continue
-				}
-				u := consumequeue.Unit{PhysicalOffset: j.Physical, Size: j.Size}
-				all.jobs = append(all.jobs, u)
-				if !g.canMove(j, now) {
-					fixed.jobs = append(fixed.jobs, u)
-				}
-			}
-			if g.keepsUnread(gq) {
-				c := g.unreadCopies(gq)
-				all.retries = append(all.retries, c)
-				if gq.From == pops.FromTopic && !g.isBlocked(gq) {
-					fixed.retries = append(fixed.retries, c)
-				}
-			}
-		}
-		g.mu.Unlock()
-	}
-	return all, fixed
-}
-
-// keepsUnread reports whether retention keeps messages of the queue that are not jobs.
-func (g *Group) keepsUnread(gq *board.Queue) bool {
-	if gq.From == pops.FromTopic {
-		return gq.Next < gq.PendingBefore || g.isHeldUp(gq)
-	}
-	return gq.IsRead() || gq.Apart
-}
-
-func (g *Group) unreadCopies(gq *board.Queue) unreadCopies {
-	c := unreadCopies{g.Store.Reader().Queue(gq.Topic, gq.ID), gq.Next, math.MaxInt64, maps.Clone(gq.Done)}
-	if gq.From == pops.FromTopic && !g.isHeldUp(gq) {
-		c.to = gq.PendingBefore
-	}
-	if g.queue == nil {
-		c.from = g.storedOffset(gq)
-	}
-	c.from = max(c.from, gq.Ended, g.Removals.Floor(c.queue))
-	if g.forgotten() {
-		c.queue = nil
-	}
-	for at := range gq.Jobs {
-		c.except[at] = true
-	}
-	return c
-}
-
-// each visits the copies between two physical offsets.
-func (c unreadCopies) each(from, to int64, visit func(at int64, u consumequeue.Unit)) error {
-	return reader.EachUnitWithin(c.queue, from, to, func(at int64, u consumequeue.Unit) error {
-		if c.from <= at && at < c.to && !c.except[at] && !u.IsFiller() {
-			visit(at, u)
-		}
-		return nil
-	})
-}
-
-// within returns the number and the size of the pending messages between two physical offsets.
-func (p pending) within(from, to int64) (n, bytes int64, err error) {
-	add := func(_ int64, u consumequeue.Unit) { n, bytes = n+1, bytes+int64(u.Size) }
-	for _, u := range p.jobs {
-		if from <= u.PhysicalOffset && u.PhysicalOffset < to {
-			add(0, u)
-		}
-	}
-	for _, c := range p.retries {
-		err = errors.Join(err, c.each(from, to, add))
-	}
-	return n, bytes, err
-}
-
-// Pending counts the jobs and the retry copies that wait for a worker.
-func (s *Service) Pending(d service.Deletion) (service.Pending, error) {
+// Name adds the jobs, and all that they rest on.
+func (s *Service) Name(ctx context.Context, d service.Deletion, live *service.Live) error {
 	if err := pops.CheckTakeover(s.FS); err != nil && d.Urgency != service.Forced { // any message may be a job
-		return nil, err
-	}
-	jobs, fixed, err := s.pendingJobs(context.Background())
-	if d.Dry && d.MayMoveJobs && !s.Hold {
-		jobs = fixed
-	}
-	return func(from, to int64, counts *service.Counts) error {
-		n, _, err := jobs.within(from, to)
-		counts.Jobs += n
 		return err
-	}, err
-}
-
-// Weigh estimates the copies of the pending messages before a physical offset.
-func (s *Service) Weigh(before int64) service.Weight {
-	all, _, _ := s.pendingJobs(context.Background()) // Pending reports a failure
-	n, bytes, _ := all.within(0, before)
-	return service.Weight{Jobs: bytes + n*RollCost}
-}
-
-// BeginRun keeps the messages before d.Before from becoming jobs. It writes the pending ones again at the end of the log, if retention
-// allows that.
-//
-// In the background they move on only after deletion has used the last move. Something else may keep the oldest segment, and
-// each run would then add another copy to the log.
-func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func()) {
-	s.fence.Store(d.Before)
-	if !s.Hold {
-		s.Complain(s.Turn.Do(ctx, func() error { return s.roll(ctx, d) }))
-		s.restoreNewLoss(ctx) // the move may have met a damaged copy
 	}
-	s.dropFinished(ctx)
+	found, err := s.scan(ctx, true)
+	if err != nil {
+		return err
+	}
+	groups, risked, err := s.groupsForRetention(ctx, found)
+	rd := s.Store.Reader()
+	add := func(r pops.Range, need service.Need) {
+		need.From, need.To = r.From, r.To
+		live.Add(rd.Queue(r.Topic, r.ID), need)
+	}
+	for _, r := range risked {
+		add(r, service.Need{Each: oneJob, Served: true})
+	}
+	for _, r := range found.Records() {
+		add(r, service.Need{})
+	}
+	for gq, j := range found.State.Open() { // a worker may have finished it, but a crash would take that back
+		add(pops.Range{Queue: names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}, From: j.Offset, To: j.Offset + 1}, service.Need{})
+	}
+	for _, g := range groups {
+		g.name(live)
+	}
+	live.Notes, live.NotesFrom = rd.Queue(names.JobsTopic, 0), pops.Journal(s.Source()).From
+	return err
+}
+
+// name adds the unfinished messages of a group.
+func (g *Group) name(live *service.Live) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.Complain(g.joinAllLines())
+	for _, gq := range g.Queues {
+		q := g.Store.Reader().Queue(gq.Topic, gq.ID)
+		for _, j := range gq.SortedJobs() {
+			switch {
+			case g.isRemoved(j) || !g.isStored(j):
+			case g.isUnrecordedBefore(j, g.fence.Load()):
+				live.Pins = append(live.Pins, service.Pin{Physical: j.Physical, Counts: oneJob})
+				live.AddOne(q, j.Offset, service.Counts{})
+			default:
+				live.AddOne(q, j.Offset, oneJob)
+			}
+		}
+		unread := g.unread(gq)
+		if unread.From >= unread.To {
+			continue
+		}
+		others := slices.AppendSeq(slices.Collect(maps.Keys(gq.Jobs)), maps.Keys(gq.Done))
+		slices.Sort(others)
+		for _, at := range append(others, unread.To) {
+			live.Add(q, service.Need{From: unread.From, To: min(at, unread.To), Each: oneJob, Served: true})
+			unread.From = max(unread.From, at+1)
+		}
+	}
+}
+
+// isUnrecordedBefore reports whether a job lies before a physical offset, and only the group's offset leads to it.
+func (g *Group) isUnrecordedBefore(j *board.Job, physical int64) bool {
+	return j.Physical < physical && !j.HasPoint() && !j.HasMark()
+}
+
+// unread returns the queue offsets of the messages that retention keeps like jobs, although the group has not looked at them.
+func (g *Group) unread(gq *board.Queue) kept.Span {
+	first, end := g.Store.Held(g.Store.Reader().Queue(gq.Topic, gq.ID))
+	from := gq.Next
+	if g.queue == nil {
+		from = g.storedOffset(gq)
+	}
+	switch {
+	case g.forgotten(), gq.From != pops.FromTopic && !gq.IsRead() && !gq.Apart:
+		return kept.Span{}
+	case gq.From == pops.FromTopic && !g.isHeldUp(gq):
+		end = min(end, gq.PendingBefore)
+	}
+	return kept.Span{From: max(from, gq.Ended, first), To: end}
+}
+
+// isHeldUp reports whether the unread messages of a queue may wait for a job. An unread retry copy may belong to any queue.
+// A closed group does not tell its order, but only an ordered job stays in place.
+func (g *Group) isHeldUp(gq *board.Queue) bool {
+	if g.Order == board.ByQueue && (g.Lines.HasJobsOf(gq) || g.hasUnreadCopies()) {
+		return true
+	}
+	for _, j := range gq.Jobs {
+		if g.queue != nil && g.Order != board.InRuns {
+			break
+		}
+		if g.StaysInPlace(j) && !j.IsUntouched() && (g.queue != nil || j.HasTime(g.Store.Now())) {
+			return true
+		}
+	}
+	return false
+}
+
+// BeginPass keeps the messages before d.Before from becoming jobs, and tells the log about those that are jobs already.
+func (s *Service) BeginPass(ctx context.Context, d service.Deletion) (end func()) {
+	s.fence.Store(d.Before)
+	if s.Hold || d.Before == 0 {
+		return s.unfence
+	}
+	s.Complain(s.Turn.Do(ctx, func() (err error) {
+		if t := s.table.Load(); t != nil {
+			for _, g := range t.all() {
+				err = cmp.Or(err, g.Exclusively(ctx, func() error { return g.recordBefore(ctx, d.Before) }))
+			}
+		}
+		return err
+	}))
 	return s.unfence
 }
 
-// dropFinished takes the check points of finished jobs out of the timer. Retention would otherwise roll them until their invisible time ends.
-func (s *Service) dropFinished(ctx context.Context) {
-	if t := s.table.Load(); s.Hold || t == nil || t.isEmpty() {
-		return
+// recordBefore stores the jobs before a physical offset that the log lacks, and the acknowledgements there that have found no room.
+// The messages behind a blocked job get a mark, so that they stay until they are read. The caller has the group exclusively.
+func (g *Group) recordBefore(ctx context.Context, before int64) error {
+	refused := g.SelectJobs(func(j *board.Job) bool { return j.State == board.Refused && j.Physical < before })
+	err := g.editEach(ctx, refused, (*Edit).finish)
+	loose := g.SelectJobs(func(j *board.Job) bool { return g.isUnrecordedBefore(j, before) && !g.isRemoved(j) })
+	err = cmp.Or(err, g.editEach(ctx, loose, func(e *Edit, j *board.Job) { e.Record(j, j.Until(j.Deadline)) }))
+	e := g.NewEdit()
+	for _, gq := range g.Queues {
+		q := g.Store.Reader().Queue(gq.Topic, gq.ID)
+		if q == nil || gq.From != pops.FromTopic || !g.isHeldUp(gq) {
+			continue
+		}
+		if end, _ := g.Store.Reader().MinFor(q, before); end > max(gq.Next, gq.PendingBefore) { // the pass reports a failure
+			e.Marks = append(e.Marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: end})
+			e.Then(func() { gq.PendingBefore = end })
+		}
 	}
-	found, err := s.scan(ctx, false)
-	if err == nil {
-		err = found.Store.EndTimers(ctx, found.FinishedTimers())
-	}
-	s.Complain(err)
+	return cmp.Or(err, e.Commit(ctx))
 }
 
 // stopsAtFence reports whether a receiver must leave a message alone. If so, unfence will wake it.
@@ -221,7 +210,7 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 			first[q] = at
 		}
 	}
-	groups, risked, err := s.groupsForRetention(ctx)
+	groups, risked, err := s.groupsForRetention(ctx, nil)
 	for _, r := range risked {
 		lower(s.Store.Reader().Queue(r.Topic, r.ID), r.From)
 	}
@@ -231,9 +220,8 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 			for at := range gq.Jobs {
 				lower(s.Store.Reader().Queue(gq.Topic, gq.ID), at)
 			}
-			if g.keepsUnread(gq) {
-				c := g.unreadCopies(gq)
-				lower(c.queue, c.from)
+			if unread := g.unread(gq); unread.From < unread.To {
+				lower(s.Store.Reader().Queue(gq.Topic, gq.ID), unread.From)
 			}
 		}
 		g.mu.Unlock()
@@ -241,13 +229,13 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 	return first, err
 }
 
-// IsParking reports whether a queue of a retry topic holds parked jobs, rather than the retries of a pull consumer.
+// IsParking reports whether a queue of a retry topic holds jobs that an earlier release has parked, rather than the retries of a pull consumer.
 func (s *shared) IsParking(q *consumequeue.Queue) bool {
-	first, end := q.Bounds()
+	first, end := s.Store.Reader().BoundsOf(q)
 	if q.ID() != pops.ParkingQueue || first == end {
 		return false
 	}
-	u, _ := q.Get(first) // an empty unit fails the read
+	u, _ := s.Store.Reader().Unit(q, first) // an empty unit fails the read
 	r, v, err := s.Store.Reader().ReadUnit(q, first, &u)
 	defer v.Release()
 	return err == nil && pops.IsParked(&r)

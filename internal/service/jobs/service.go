@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
@@ -34,6 +35,8 @@ type Store interface {
 	Topics(prefix string) iter.Seq[string]
 	// Visible returns the bounds of a queue, which may be nil, without a batch that is only partly dispatched.
 	Visible(q *consumequeue.Queue) (first, end int64)
+	// Held is Visible with the single messages before it, which retention has kept for jobs.
+	Held(q *consumequeue.Queue) (first, end int64)
 	// NextOffset returns the queue offset of the next message.
 	NextOffset(topic string, id int32) int64
 	// WithTimers calls f with the waiting timers, if there are any. None is delivered meanwhile.
@@ -56,8 +59,8 @@ type Store interface {
 	ShareOffsets() error
 	// KeepsUnconsumed reports whether retention keeps the messages that a group has not read.
 	KeepsUnconsumed() bool
-	// KeepsLetters reports whether retention keeps dead letters, and up to which age unless that is 0.
-	KeepsLetters() (keeps bool, maxAge time.Duration)
+	// KeepsLetters reports whether retention keeps dead letters.
+	KeepsLetters() bool
 	// AwaitRoom waits until retention has made room for a change, as a put does.
 	AwaitRoom(ctx context.Context, short *change.RoomError) error
 	// Refusal returns an error if the store is closed or read-only.
@@ -110,6 +113,7 @@ type shared struct {
 	surveying    service.Turn
 	copies       backlog.Copies
 	surveyedFrom int64       // start of the log at the last use
+	surveyedKept *kept.List  // the list then
 	StaleCopies  atomic.Bool // the next use must read the copies again
 
 	// Turn is held for all work that concerns more than one job, and to change the fields below.
@@ -139,7 +143,6 @@ type Service struct {
 	detached bool      // an open queue may lack its group
 	leftover []string  // deleted topics that Unlist has yet to take from the table
 	cutAt    time.Time // end of the last truncation
-	vacated  int64     // physical offset before which retention has last moved the jobs
 }
 
 var (

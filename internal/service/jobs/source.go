@@ -23,7 +23,11 @@ func (s *shared) Source() source { return source{s.Store.Reader().Source(), s} }
 func (s source) Release() { s.records.Release() }
 
 func (s source) Bounds(topic string, id int32) (first, end int64) {
-	return s.Store.Visible(s.Store.Reader().Queue(topic, id))
+	return s.Store.Held(s.Store.Reader().Queue(topic, id))
+}
+
+func (s source) SkipGap(topic string, id int32, at int64) int64 {
+	return s.records.SkipGap(topic, id, at)
 }
 
 // Record does not call a record damaged while the broker group may still repair it.
@@ -36,7 +40,7 @@ func (s source) Record(topic string, id int32, at int64) (*commitlog.Record, err
 }
 
 func (s source) Unit(topic string, id int32, at int64) (consumequeue.Unit, error) {
-	return unitAt(s.Store.Reader().Queue(topic, id), at)
+	return s.unitAt(s.Store.Reader().Queue(topic, id), at)
 }
 
 func (s source) NextOffset(topic string, id int32) int64 { return s.Store.NextOffset(topic, id) }

@@ -97,7 +97,7 @@ func (r *round) takeAgain(j *board.Job) bool {
 	return true
 }
 
-// passesOver applies the request's filter to a message that retention has recorded behind a blocked job.
+// passesOver applies the request's filter to a message that an earlier release has recorded behind a blocked job.
 func (r *round) passesOver(j *board.Job, m *message.Message) bool {
 	isNew := j.InLine() && !j.Queue.HasRetries()
 	return isNew && r.Order == board.ByQueue && r.Match != nil && !r.Match(m)
@@ -118,9 +118,13 @@ func (r *round) takeNew(gq *board.Queue) (drained bool) {
 		}
 		first, end = r.Store.Visible(q)
 	}
+	if gq.Next < gq.PendingBefore { // damage may have taken the check point of a kept job
+		first, _ = r.Store.Held(q)
+	}
 	r.Touch(gq)
 	hasLines := r.Order != board.Unordered && gq.From == pops.FromTopic
 	for gq.Next = max(gq.Next, first); !r.full(); gq.Next++ {
+		gq.Next = r.Store.Reader().SkipGap(q, gq.Next)
 		switch {
 		case hasLines && !r.takeLines(gq, end):
 			return false
@@ -159,7 +163,7 @@ var errFenced = errors.New("retention may be deleting the message")
 // takeNext hands out the message at gq.Next, or lets it wait in its line, or passes over it.
 func (r *round) takeNext(gq *board.Queue, q *consumequeue.Queue) error {
 	isCopy := gq.From != pops.FromTopic
-	u, err := unitAt(q, gq.Next)
+	u, err := r.unitAt(q, gq.Next)
 	switch {
 	case err != nil:
 		return err

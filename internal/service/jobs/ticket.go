@@ -115,7 +115,7 @@ func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
 
 var parkingQueue = pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue}
 
-// resumeParked looks for the job of a ticket among those that retention has moved.
+// resumeParked looks for the job of a ticket among those that an earlier release has moved.
 func (g *Group) resumeParked(ctx context.Context, q *Queue, t ticket) (d *Delivery, err error) {
 	err = g.Turn.Do(ctx, func() error {
 		g.mu.Lock()

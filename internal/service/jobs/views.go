@@ -30,12 +30,14 @@ func (s *shared) withCopies(ctx context.Context, f func(source) error) error {
 	return s.surveying.Do(ctx, func() error {
 		src := s.Source()
 		defer src.Release()
-		start, _ := s.Store.Reader().Bounds()
+		rd := s.Store.Reader()
+		start, _ := rd.Bounds()
+		list := rd.Kept().List()
 		if s.StaleCopies.Swap(false) {
 			s.copies = backlog.Copies{}
-		} else if start != s.surveyedFrom {
-			s.copies.Forget(src)
-			s.surveyedFrom = start
+		} else if start != s.surveyedFrom || list != s.surveyedKept {
+			s.copies.Forget(func(q names.Queue, c backlog.Copy) bool { return !rd.Has(rd.Queue(q.Topic, q.ID), c.At, c.Physical) })
+			s.surveyedFrom, s.surveyedKept = start, list
 		}
 		return f(src)
 	})
@@ -172,8 +174,8 @@ func (g *Group) unfinished() (n int64) {
 		if gq.From == pops.FromTopic || gq.ID == pops.ParkingQueue {
 			continue
 		}
-		first, end := rd.QueueBounds(gq.Topic, gq.ID)
-		for at := max(first, gq.Next, g.Removals.Floor(rd.Queue(gq.Topic, gq.ID))); at < end; at++ {
+		first, end := g.Store.Visible(rd.Queue(gq.Topic, gq.ID))
+		for at := max(first, gq.Next); at < end; at++ {
 			if gq.Jobs[at] == nil && !gq.Done[at] {
 				n++
 			}

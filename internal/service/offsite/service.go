@@ -23,7 +23,7 @@ func (s *Service) Lead(ctx context.Context) { s.Uploader.Lead(ctx) }
 
 // Keeps holds a segment back, unless puts would then fail for lack of room.
 func (s *Service) Keeps(d service.Deletion) error {
-	if d.Before <= s.Needs() || d.Tight > 0 || d.OverMaxDisk {
+	if d.Before <= s.Needs() || d.Tight || d.OverMaxDisk {
 		return nil
 	}
 	return service.Wait("the backup")

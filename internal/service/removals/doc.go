@@ -9,7 +9,7 @@
 // what to leave out ([Service.Floor], [Service.Hides]). So recovery, rebuild and the checks see ordinary queues, and need no rule for
 // removals. Only archives, which outlive the log, must follow later ([Service.ArchiveFloor]).
 //
-// A removal concerns only the records before it. Retention deletes those first, so a removal never keeps a segment. And if RocketMQ
+// A removal concerns only the records before it. A pass that takes its segment leaves those out, so a removal is never kept. And if RocketMQ
 // starts a queue again at offset 0, an old trim spares the new messages, although their queue offsets lie below it.
 //
 // That rule needs care in one place. A delivery or a retry could test its topic before a deletion, and land after it, where it would
@@ -17,10 +17,9 @@
 //
 // # Values
 //
-// A value must outlive the segment of its record, and has two homes for that. [Service.Move] writes it again at the end of the log,
-// because a new copy of the log has no other source. [Service.Outlive] saves it in catalog.BaseFile. That file serves after a cut has
-// taken the rolled record, and in a store that must not append.
+// A value must outlive the segment of its record. [Service.Outlive] saves it in catalog.BaseFile. A kept file would serve less well,
+// because one record may set many values, of which only one is still current.
 //
-// A broker group's snapshots leave the catalog out, because it may be far larger than they are. A member that has not seen the log from
-// its start copies the catalog from a peer instead ([Service.Share], [Service.Adopt]).
+// A broker group's snapshots leave the catalog out, because it may be far larger than they are. A member or a copy that has not seen
+// the log from its start fetches the catalog from a peer instead ([Service.Share], [Service.Adopt]).
 package removals

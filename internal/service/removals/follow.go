@@ -231,7 +231,7 @@ func (k *Service) apply(records []catalog.Record) (err error) {
 // The caller holds mu.
 func (k *Service) raiseFloors(entries []catalog.Entry) (err error) {
 	raise := func(q *consumequeue.Queue, e *catalog.Entry) {
-		floor, failure := k.table.Floor(q.Topic(), q.ID(), q.MinFor)
+		floor, failure := k.table.Floor(q.Topic(), q.ID(), func(at int64) (int64, error) { return k.store.Reader().MinFor(q, at) })
 		k.floors[q] = max(k.floors[q], floor)
 		err = cmp.Or(err, failure, k.raiseArchiveFloor(q, e))
 	}

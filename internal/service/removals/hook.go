@@ -15,7 +15,7 @@ func (k *Service) Origin(topic string, id int32) (int64, error) {
 	if start, _ := k.store.Reader().Bounds(); at < start && !k.IsDeleted(q) {
 		return 0, nil
 	}
-	return q.MinFor(at)
+	return k.store.Reader().MinFor(q, at)
 }
 
 // HidesAt reports whether the log has a removed record at a physical offset.

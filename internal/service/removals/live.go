@@ -33,7 +33,7 @@ func (k *Service) Unconsumed() map[*consumequeue.Queue]Unread {
 }
 
 // eachReader visits each group in each queue that it reads. A group with an offset in one queue of a topic reads all of them.
-// Retry topics are the exception, because work queues park jobs in a queue that nobody reads.
+// Retry topics are the exception, because earlier releases have parked jobs in a queue that nobody reads.
 func (k *Service) eachReader(visit func(*consumequeue.Queue, Unread)) {
 	seen := map[[2]string]bool{}
 	for _, o := range k.store.Progress().List() {
@@ -43,28 +43,11 @@ func (k *Service) eachReader(visit func(*consumequeue.Queue, Unread)) {
 		seen[[2]string{o.Topic, o.Group}] = true
 		offsets := k.store.Progress().GroupOffsets(o.Topic, o.Group)
 		for q := range k.store.Reader().Queues(o.Topic) {
-			if at, reads := offsets[q.ID()]; reads || !isRetry(q) {
+			if at, reads := offsets[q.ID()]; reads || !strings.HasPrefix(q.Topic(), names.RetryPrefix) {
 				visit(q, Unread{at, o.Group})
 			}
 		}
 	}
-}
-
-func isRetry(q *consumequeue.Queue) bool { return strings.HasPrefix(q.Topic(), names.RetryPrefix) }
-
-// FirstUnconsumed returns the physical offset of the oldest message that a group has yet to consume, with its topic@group.
-// Without one, it returns how far it has looked.
-func (k *Service) FirstUnconsumed() (physical int64, consumer string) {
-	physical = k.store.Reader().Dispatched()
-	for q, unread := range k.Unconsumed() {
-		if k.store.Encoder().Compacted.Has(q.Topic()) { // its own files serve the group
-			continue
-		}
-		if at := k.firstFrom(q, unread.Offset); at < physical {
-			physical, consumer = at, q.Topic()+"@"+unread.Group
-		}
-	}
-	return physical, consumer
 }
 
 // Laggards returns each topic@group that has yet to consume a message before a physical offset, in order. A retry of a job counts
@@ -80,53 +63,16 @@ func (k *Service) Laggards(before int64) (consumers []string) {
 	return slices.Compact(consumers)
 }
 
-// DeadEnd returns a physical offset before which consumers need nothing of the log, because of removals. Retry copies count as dead
-// once their group has read them. A compacted topic has what is live in its own files. isParking reports the queues that only work
-// queues know; their pending jobs keep what they need.
-func (k *Service) DeadEnd(isParking func(*consumequeue.Queue) bool) int64 {
-	rd, last := k.store.Reader(), k.lastRemoval.Load()
-	if start, _ := rd.Bounds(); last <= start {
-		return start
-	}
-	return k.firstLive(min(rd.Dispatched(), last+rd.SegmentSize()), func(q *consumequeue.Queue) bool {
-		if k.store.Encoder().Compacted.Has(q.Topic()) {
-			return true
-		}
-		return isRetry(q) && isParking(q)
-	})
-}
-
-// SpentEnd is DeadEnd for the whole log, also after the last removal. There the messages of compacted topics count as live.
-func (k *Service) SpentEnd(isParking func(*consumequeue.Queue) bool) int64 {
-	return k.firstLive(k.store.Reader().Dispatched(), func(q *consumequeue.Queue) bool { return isRetry(q) && isParking(q) })
-}
-
-// firstLive returns a physical offset, at most end, before which only the skipped queues have messages for consumers.
-func (k *Service) firstLive(end int64, skips func(*consumequeue.Queue) bool) int64 {
-	rd, unread := k.store.Reader(), k.Unconsumed()
-	start, _ := rd.Bounds()
-	useful := min(end, start+rd.SegmentSize()) // a segment, or the whole log
-	for q := range k.store.Encoder().Queues.All() {
-		switch {
-		case end < useful:
-			return start
-		case names.OfStore(q.Topic()), skips(q):
-		case !isRetry(q):
-			end = min(end, k.firstFrom(q, 0))
-		default:
-			end = min(end, k.firstFrom(q, unread[q].Offset))
-		}
-	}
-	return end
-}
-
 // firstFrom returns the physical offset of a queue's first message from a queue offset on, or math.MaxInt64. If a unit does not lead
 // to its record, the message may be anywhere, and the result is 0.
 func (k *Service) firstFrom(q *consumequeue.Queue, from int64) int64 {
 	rd := k.store.Reader()
 	first, end := k.bounds(q)
-	for at := max(first, from); at < end; at++ {
-		u, err := q.Peek(at)
+	if kept, ok := rd.KeptOf(q); ok {
+		first = max(first, min(kept.First, kept.End()))
+	}
+	for at := rd.SkipGap(q, max(first, from)); at < end; at = rd.SkipGap(q, at+1) {
+		u, err := rd.Unit(q, at)
 		if u.IsFiller() {
 			continue
 		}

@@ -26,12 +26,8 @@ type Options struct {
 	Widen func(q *consumequeue.Queue, first, end int64) (int64, int64)
 	// OffsetAt searches a queue with its archive, between two queue offsets.
 	OffsetAt func(q *consumequeue.Queue, search ages.Search, from, to int64) (int64, error)
-	// Hold reports whether the store must not append by itself. Its values then rely on catalog.BaseFile.
-	Hold    func() bool
-	Reserve *reserve.Reserve
-	// Refusal returns why the store cannot append at present, or nil.
-	Refusal func() error
-	Logger  *slog.Logger
+	Reserve  *reserve.Reserve
+	Logger   *slog.Logger
 }
 
 // Service implements [service.Service]. Lock order: turn, saving, following, mu.
@@ -45,7 +41,6 @@ type Service struct {
 
 	turn      service.Turn // held from the tests of a removal until it is applied, or listed in unapplied
 	unapplied unapplied
-	writers   writers
 	removed   chan struct{} // capacity 1; signalled after a removal
 
 	// The physical offsets of the last removal of any kind and of the last deletion of a topic, or 0.
@@ -71,9 +66,7 @@ type floors map[*consumequeue.Queue]int64
 
 // New returns the service of a store. [Service.Open] reads its state.
 func New(store service.Store, o Options) *Service {
-	k := &Service{store: store, opts: o, turn: service.NewTurn(), removed: make(chan struct{}, 1), table: catalog.NewTable()}
-	k.writers.changed.L = &k.writers.mu
-	return k
+	return &Service{store: store, opts: o, turn: service.NewTurn(), removed: make(chan struct{}, 1), table: catalog.NewTable()}
 }
 
 // queue returns the queue of the catalog's records, or nil.
@@ -95,7 +88,7 @@ func (k *Service) Floor(q *consumequeue.Queue) int64 {
 // bounds returns the bounds of a queue without its removed messages.
 func (k *Service) bounds(q *consumequeue.Queue) (first, end int64) {
 	floor := k.Floor(q)
-	first, end = q.Bounds()
+	first, end = k.store.Reader().BoundsOf(q)
 	return max(first, min(floor, end)), end
 }
 
@@ -109,6 +102,9 @@ func (k *Service) Hides(r *commitlog.Record) (removed bool) {
 	_, removed = k.table.RemovalOf(r)
 	return removed
 }
+
+// LastRemoval returns the physical offset of the last trim or deletion of a topic, or 0.
+func (k *Service) LastRemoval() int64 { return k.lastRemoval.Load() }
 
 // LastDeletion returns the physical offset at which a topic was last deleted, or 0.
 func (k *Service) LastDeletion() int64 { return k.lastDeletion.Load() }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -69,7 +70,7 @@ func (r *Retainer) trimQueue(q *consumequeue.Queue, start int64) (names []string
 	if names, err = q.DeleteBefore(start); err == nil {
 		err = q.SetMin(start)
 	}
-	after, _ := q.Bounds()
+	after, _ := r.store.InLog(q)
 	return names, r.store.Unarchived(q, before, after), err
 }
 
@@ -80,16 +81,39 @@ func (r *Retainer) indexLength() int64 {
 	return 0
 }
 
+// preview fills the result of a run with the segments and kept files that a plan would delete.
+func (p *plan) preview(run *expiry) error {
+	gone := slices.Concat(p.rewrites...)
+	for _, f := range p.files.Kept.List().Files {
+		if now, stays := p.list.FileAt(f.From); !stays || slices.Contains(gone, now) {
+			run.add(mappedfile.SegmentInfo{Name: f.Name(), Length: f.Size()})
+		}
+	}
+	for q, span := range p.taken() {
+		run.Messages += p.store.Unarchived(q, span.From, span.To)
+	}
+	run.spared = p.queues
+	for _, f := range p.goes {
+		d := p.deletion(run, p.endOf(f))
+		if !run.mayDelete(1) {
+			break
+		}
+		if stays, err := p.keeps(run, d); stays {
+			return err
+		}
+		if d.Urgency == service.Forced && (!p.mayKeep || p.isPinned(d.Before)) {
+			run.Dropped.Add(p.pending(f.Start, d.Before), 1)
+		}
+		run.LogStart, run.segments = d.Before, run.segments+1
+		run.add(f)
+	}
+	return nil
+}
+
 // preview fills the result of a run with what it would delete.
 func (r *Retainer) preview(ctx context.Context, run *expiry) error {
 	run.LogStart, _ = r.files.Log.Bounds()
-	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, _ service.Deletion, counts service.Counts) error {
-		run.LogStart = f.Start + r.files.Log.SegmentSize()
-		run.Dropped.Add(counts)
-		run.add(f)
-		return nil
-	})
-	if err != nil {
+	if err := r.pass(ctx, run); err != nil {
 		return err
 	}
 	for _, f := range r.files.Log.Queue().Segments() { // skip a gap in the log
@@ -126,8 +150,14 @@ func (r *Retainer) previewQueues(run *expiry) error {
 		if err != nil {
 			return err
 		}
-		run.Messages += r.store.Unarchived(q, before, after)
-		if r.sweeps(run, q, run.LogStart) {
+		inLog, _ := q.Bounds()
+		live := run.spared[reader.NameOf(q)]
+		isKept := len(live.Spans) > 0 && live.Spans[0].From < after && !r.Rules().NoKeptFiles
+		if isKept {
+			after = min(after, live.First)
+		}
+		run.Messages += r.store.Unarchived(q, max(before, inLog), after)
+		if !isKept && r.sweeps(run, q, run.LogStart) {
 			run.Queues = append(run.Queues, q.Dir())
 			run.add(q.Segments()...)
 			continue

@@ -1,65 +1,68 @@
-// Package retention deletes the oldest segments of an open store, with the files that depend on them.
+// Package retention frees the disk of an open store: its oldest segments, its kept files, and the files that depend on them.
 //
-// [Rules] say which segments are due. Whatever still needs a segment is a [service.Holder]; the package knows none by name.
-// It changes derived files only through the dispatcher.
+// All topics share one log, and only its oldest segment can go. That segment may hold one audit line, or a timer for next month,
+// beside a million dead messages. So before a segment goes, a pass copies its live records into a kept file (package kept). They
+// keep their bytes, their physical offsets and their queue offsets, so no id changes, and no service writes anything again.
 //
-// All topics share one log, and only its oldest segment can go. That segment may hold a timer for next month beside a million
-// finished messages. So retention cleans, as a log-structured file system does: it writes what must stay again at the end of the log,
-// and deletes the segment. Those bytes are live: timers, jobs, values, the ids of batches, and under RefuseWhenFull dead letters.
-// All else is garbage once it is due.
-// What cannot move keeps its segment: a delay level, an open transaction, and under RefuseWhenFull a message that a group has not read.
+// # What is live
 //
-// # The promise
-//
-// While the live bytes and the files of live queues take at most a third of MaxDisk, no put is refused. A put may wait.
+// A queue's messages are live from the first one that is neither trimmed, nor aged, nor over a limit; see live.go. [Rules] decide
+// that. Each [service.Holder] adds the records that it needs, such as the waiting timers. The package knows no holder by name.
 //
 // # The rule
 //
-// A move must pay: it must free more than it writes. It pays if the live bytes are at most a share of the due segments, or of the
-// whole log. The share is a half, and three quarters under a limit that would otherwise refuse puts.
+// A pass chooses a boundary, before which all segments go. Each segment scores its dead bytes less its live ones, and the boundary
+// lies where the sum of the scores from the log's start is greatest; see plan.go. So a pass writes no more than it frees, it gets
+// past a cluster of live records if enough garbage lies behind, and the rest of the log is at least half live. A kept file is
+// written again once half of it is dead. Together that keeps the disk within twice the live bytes and a few segments.
 //
-// The whole log matters because live records come in clusters. One outage of a service leaves five segments of nothing but retries,
-// and moving those frees nothing. It is still the only way to the garbage behind them. Only a full disk has no room to pass
-// a cluster of jobs, whose copies are larger than their records.
+//   - RocketMQ cannot open a store with kept files. So where no rule asks for a segment, a copy must gain two segments over
+//     plain deletion. And until something is removed, retention looks no further than its rules do.
+//   - Under a limit on size, live bytes weigh only a third. The limit then takes as few of the oldest messages as it must.
+//   - Force copies at any price. It loses what is pending only if that cannot be copied.
 //
-// Force moves at any price. So do age and a call of Expire, because a copy is young again: age copies a byte once in MaxAge. But they
-// move jobs only if it pays, since one blocked key can hold up a backlog of any size.
+// # A pass
 //
-// # Why each byte is written only a few times
+// It goes in steps, each of which writes about a segment's worth at most; see pass.go. A step is safe to cut anywhere:
 //
-// A lap is the time in which the start of the log reaches what is now its end. In one lap each live byte is copied once, and all
-// garbage goes. With a share u of live bytes, puts get 1 − u of the log in each lap, so the log takes 1 / (1 − u) times their bytes.
-// That is at most 2 at a half, and 4 at three quarters. Beyond that nothing moves, and puts are refused until some work is done.
-//
-// The holders only estimate their bytes. If a whole lap has freed next to nothing, retention scales their estimates by what it has
-// seen. So a store that is full of live records copies them once, and then rests.
-//
-// # Room
-//
-// A limit leaves the log some room: MaxDisk less the other files, and less the segment that is made ahead. Puts stop half a segment
-// before the end of that room. Cleaning starts at a mark, which is one segment and an eighth of the live bytes earlier. So puts have
-// room while retention passes a cluster. It moves and deletes one step at a time, which is mostly one segment.
-// Before each step it removes the files of the queues that have no messages left, because that costs nobody anything.
-//
-// # Example
-//
-// MaxDisk is 128 MiB, a segment has 8, and the other files take 20. The log has room for 96 MiB, and puts stop at 92. With 40 MiB of
-// waiting retries the mark is at 79. There the oldest segment is due, and holds only retries. The whole log is 51 % live, so the move
-// pays. Five steps later the cluster lies at the end of the log, and each further step frees 8 MiB. A lap takes 39 MiB of puts,
-// and writes 79.
+//	                                          after a crash
+//	1. sync the log and the queues            nothing has changed
+//	2. write the kept file, and sync it       the next opening deletes it
+//	3. replace the list                       the old list or the new one; both are complete
+//	4. delete the kept files that it lacks    the next opening does that
+//	5. delete the segments, oldest first      some records exist twice. The log wins, and the next pass copies them again
 //
 // # Invariants
 //
-//   - A segment goes only after the copies of its live records are durable.
-//   - A run never moves its own copies: it ends after one lap.
-//   - A put is refused only after a run has failed to make room, or has shown no progress for ten seconds.
-//   - The directory passes MaxDisk by at most the copies of one step, and by the work that is never refused; see package write.
+//   - Before the log, a record exists only if the list names it. So a delivered timer cannot return when its done list goes.
+//   - The holders are asked after the boundary is dispatched, and the log is synced after that. So the list omits a record only
+//     if its end is durable, and it omits each record whose end goes with the segments.
+//   - No record that the list omits becomes live meanwhile. [service.Holder.BeginPass] keeps it from becoming a job.
+//   - Dispatch and recovery see only the segments. Kept records are never replayed, and belong to no batch.
+//   - A put is refused only after a pass has failed to make room, or has shown no progress for ten seconds.
+//
+// # Example
+//
+// Clicks last an hour, and audit lines for months. Of five full segments of 100 MB, these many MB are live:
+//
+//	live   70    1    1   40   90
+//	score -40   98   98   20  -80
+//	sum   -40   58  156  176   96
+//
+// The boundary lies after the fourth, if 176 MB were two segments. They are not, so retention waits. An hour later the clicks of
+// the last two have aged too, and the sum reaches 352. One step copies 74 MB, and deletes all five.
+//
+// # Room
+//
+// A limit leaves the log some room: MaxDisk less the kept and the other files, and less the segment that is made ahead. Puts stop
+// half a segment before the end of that room, and passes start a segment earlier. So no put is refused while the pending records
+// and the files of live queues take at most a third of MaxDisk. The directory passes the limit by at most the file of one step,
+// and by the work that is never refused; see package write.
 //
 // # Simpler designs that fail
 //
-// Retention could judge the due segments alone. Under a limit only one or two are due, so any cluster would stop all puts.
+// Retention could write the live records again at the end of the log. That changes their ids and their order, and each lap of the
+// log copies them once more, through every member and into the backup.
 //
-// It could pause after an expensive move until puts have written as much. At the limit those puts are refused, so the pause never ends.
-//
-// It could always move. A store that is full of timers would then copy them in a circle, as fast as the disk allows.
+// It could punch holes into the segments. But a block has 4 KiB, so small records would keep many times their size.
 package retention

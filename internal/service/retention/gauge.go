@@ -33,8 +33,10 @@ const (
 	firstQueueBlocks = 16 << 10
 )
 
-// others returns the bytes of all files but the log.
-func (r *Retainer) others() int64 { return r.gauge.others.Load() + r.unmeasured() }
+// others returns the bytes of all files but the segments.
+func (r *Retainer) others() int64 {
+	return r.gauge.others.Load() + r.unmeasured() + r.files.Kept.List().Bytes()
+}
 
 // unmeasured returns the part of others that is only an estimate.
 func (r *Retainer) unmeasured() int64 { return r.Size.Charged.Load() - r.gauge.charged.Load() }

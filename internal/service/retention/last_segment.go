@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -26,41 +25,60 @@ func (r *Retainer) onlySegment() (f mappedfile.SegmentInfo, ok bool) {
 // leaveOnlySegment leaves the only segment if puts lack room, and its deletion would help them.
 func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	f, ok := r.onlySegment()
-	short := r.isFull() || r.passesStop()
+	short := r.lacksRoom() || r.passesStop()
 	isUnchanged := r.files.Log.Queue().Written() == r.leftAt // it holds only what the last run has written
-	if !ok || run.agreed || !short || isUnchanged {
+	if !ok || !short || isUnchanged {
 		return nil
 	}
 	_ = r.engine.Dispatch.WaitAllowed(ctx, r.files.Log.Queue().Written()) // a stalled dispatch must not prevent making room
 	known := r.ages
 	r.ages = reader.NewSegmentAges(r.files.Log, r.files.Queues) // it may still grow, so its age must not be remembered
-	leaves := r.isWorthLeaving(run, f)
+	leaves := r.isWorthLeaving(ctx, run, f)
 	r.ages = known
 	if !leaves {
 		return nil
-	}
-	if run.unconsumed != nil {
-		run.unconsumed.known = false // puts may still reach the segment
 	}
 	run.left = true
 	return r.store.LeaveSegment(ctx, f.Start)
 }
 
-func (r *Retainer) isWorthLeaving(run *expiry, f mappedfile.SegmentInfo) bool {
+func (r *Retainer) isWorthLeaving(ctx context.Context, run *expiry, f mappedfile.SegmentInfo) bool {
 	start, end := r.files.Log.Bounds()
-	if r.isFull() && r.mustAge(f, end-start) {
+	d, maxAge := run.demand(), r.Rules().MaxAge
+	isTooBig := d.excess > 0 && (d.minAge == 0 || r.hasAge(f, d.minAge))
+	switch {
+	case r.isFull() && r.mustAge(f, end-start), run.seeksDead && r.isDead(ctx, run, f):
 		return true
-	}
-	maxAge := r.Rules().MaxAge
-	switch due := run.due(f, f.Length); {
-	case due == service.NotDue:
+	case !isTooBig && !r.hasAge(f, d.age), r.isUnread(d, end):
 		return false
-	case due == service.Aged, end-start == f.Length:
+	case !isTooBig, end-start == f.Length:
 		return true
-	case maxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.Now()), maxAge):
+	case r.hasAge(f, maxAge):
 		return end-start > emptySegment
 	}
 	return r.overBudget() && r.keptBeside() > f.Length
+}
+
+// isUnread reports whether a group keeps a message before a physical offset from a demand.
+func (r *Retainer) isUnread(d demand, before int64) bool {
+	yields := r.Rules().RefuseWhenFull || r.Rules().KeepUnconsumed && d.excess <= 0
+	return yields && !d.force && len(r.store.Laggards(before)) > 0
+}
+
+// isDead reports whether removals have left so little of the only segment that a pass would take it. It also keeps the files of
+// the deleted topics.
+func (r *Retainer) isDead(ctx context.Context, run *expiry, f mappedfile.SegmentInfo) bool {
+	_, end := r.files.Log.Bounds()
+	if r.store.LastRemoval() <= f.Start {
+		return false
+	}
+	s, err := r.newSurvey(noDemand(), true)
+	if s == nil || err != nil { // the pass reports a failure
+		return false
+	}
+	s.segments, s.reach = []mappedfile.SegmentInfo{f}, r.endOf(f)
+	p, err := s.plan(ctx, run, 0)
+	return err == nil && len(p.goes) > 0 && 4*p.weights[0] <= end-f.Start
 }
 
 // emptySegment is more bytes than a segment has if the log has only left the one before it.
@@ -74,7 +92,9 @@ func (r *Retainer) mustAge(f mappedfile.SegmentInfo, length int64) bool {
 	if maxAge == 0 || length < little {
 		return false
 	}
-	if r.blocksOf(f)-length <= little && r.byRules(now)(f, 2*f.Length) <= service.Aged {
+	d := r.byRules()
+	isExposed := d.excess > 0 && (d.minAge == 0 || r.hasAge(f, d.minAge)) || r.Rules().MaxBytes > 0 && r.Rules().MaxBytes < 2*f.Length
+	if r.blocksOf(f)-length <= little && !isExposed {
 		return true
 	}
 	first, err := r.files.Log.Peek(f.Start)
@@ -104,13 +124,4 @@ func (r *Retainer) keptBeside() int64 {
 		}
 	}
 	return bytes
-}
-
-// leaveDeadSegment is leaveOnlySegment for one in which removals have left nothing. It also keeps the files of the deleted topics.
-func (r *Retainer) leaveDeadSegment(ctx context.Context) error {
-	f, ok := r.onlySegment()
-	if _, end := r.files.Log.Bounds(); !ok || !r.lacksRoom() || r.store.DeadEnd() < end {
-		return nil
-	}
-	return r.store.LeaveSegment(ctx, f.Start)
 }

@@ -38,7 +38,7 @@ func (rs *Readers) Add(name string, next int64) (r *Reader, leave func()) {
 
 // Keeps returns the name of a reader that has yet to pass the segment.
 func (rs *Readers) Keeps(d service.Deletion) error {
-	if d.Urgency > service.Aged || d.Tight > 0 {
+	if d.Urgency > service.Aged || d.Tight {
 		return nil
 	}
 	for key := range rs.all.Range {

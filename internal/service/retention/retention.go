@@ -16,7 +16,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -30,21 +32,25 @@ type Store interface {
 	Leads() bool
 	// Agree returns nil once a broker group allows deleting the log before a physical offset.
 	Agree(before int64) error
+	// Agreed returns the physical offset before which the other members may have deleted the log already, or 0.
+	Agreed() int64
+	// MayKeep reports whether all members of a broker group can read kept files.
+	MayKeep() bool
 
 	// Removed is signalled after messages were removed.
 	Removed() <-chan struct{}
-	// DeadEnd returns a physical offset before which removals have left nothing to read.
-	DeadEnd() int64
-	// SpentEnd is like DeadEnd, but also looks past the last removal.
-	SpentEnd() int64
-	// FirstUnconsumed returns the physical offset of the oldest message that a group has yet to consume, with its topic@group.
-	FirstUnconsumed() (physical int64, consumer string)
+	// LastRemoval returns the physical offset of the last trim or deletion of a topic, or 0.
+	LastRemoval() int64
+	// Served returns the queue offsets of the messages that consumers need from the log and the kept files.
+	Served(q *consumequeue.Queue) kept.Span
+	// Unconsumed returns the slowest group of each queue that has one.
+	Unconsumed() map[*consumequeue.Queue]removals.Unread
 	// Laggards returns each topic@group that has yet to consume a message before a physical offset.
 	Laggards(before int64) []string
 	// PublishOffsets brings the offsets of work queues up to date.
 	PublishOffsets(ctx context.Context)
-	// PassBlocked lets the offsets of ordered work queues pass their blocked jobs before a physical offset, which can then move.
-	PassBlocked(ctx context.Context, before int64)
+	// CountMissed precedes the loss of some kept messages. Its result follows it.
+	CountMissed(ctx context.Context, taken map[*consumequeue.Queue]kept.Span) (stored func())
 	// TrimAged applies Rules.TopicAge.
 	TrimAged(ctx context.Context) error
 
@@ -78,6 +84,7 @@ type Store interface {
 type Files struct {
 	FS     mappedfile.FS
 	Log    *commitlog.Log
+	Kept   *kept.Shelf
 	Queues *consumequeue.Table
 	Ends   *ends.Table
 	Index  *index.Index           // may be nil
@@ -86,6 +93,7 @@ type Files struct {
 
 // Engine holds the parts of a store that exist only after recovery.
 type Engine struct {
+	Store    service.Store
 	Dispatch *dispatch.Dispatcher
 	Reader   *reader.Reader
 	Writer   *write.Writer
@@ -112,30 +120,28 @@ type Retainer struct {
 	logger  *slog.Logger
 	full    atomic.Pointer[Full]     // set while RefuseRatio refuses puts
 	blocked atomic.Pointer[obstacle] // what has ended the last deletion, or nil
-	live    atomic.Int64             // bytes that the whole log would have to move, when it was last weighed
 	gauge   gauge
 
 	unfinished atomic.Bool // the last run has met a file in use
 
 	limiting sync.Mutex // held while the rules or the limits of Size change
 
-	trimmedTo int64     // log start to which the derived files were last trimmed, or -1
-	swept     time.Time // last removal of emptied queues
-	ages      *reader.SegmentAges
-	sweptTo   int64   // log start at which a limit last removed them, or -1
-	leftAt    int64   // end of the log after the last run that has left its only segment
-	weighedAt int64   // end of the log when live was stored
-	lap       *lap    // or nil
-	packing   float64 // bytes of the log for each weighed byte; 1 unless a lap has shown that the estimates are too low
-	keptFor   string  // the last Result.KeptFor that was logged
-	yielding  bool    // the log has said that pending messages keep a due segment
+	trimmedTo  int64     // log start to which the derived files were last trimmed, or -1
+	swept      time.Time // last removal of emptied queues
+	ages       *reader.SegmentAges
+	sweptTo    int64           // log start at which a limit last removed them, or -1
+	leftAt     int64           // end of the log after the last run that has left its only segment
+	rest       time.Time       // until then, only a request or a limit looks for dead bytes
+	unreadable map[uint64]bool // the kept files that could not be written again, by their Sum
+	keptFor    string          // the last Result.KeptFor that was logged
+	yielding   bool            // the log has said that pending messages keep a due segment
 }
 
 // New returns the retainer of a store that is being opened. Only Turn and Size work before [Retainer.Attach].
 func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 	r := &Retainer{
 		Turn: service.NewTurn(), store: store, files: f, changed: make(chan struct{}, 1), logger: logger,
-		trimmedTo: -1, sweptTo: -1, packing: 1, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
+		trimmedTo: -1, sweptTo: -1, unreadable: map[uint64]bool{}, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
 	}
 	r.rules.Store(rules)
 	r.Size.Exceeded, r.Size.End = make(chan struct{}, 1), f.Log.Queue().Written
@@ -173,7 +179,7 @@ func (r *Retainer) Run(ctx context.Context) {
 			err = r.shrink(ctx)
 		case <-filled:
 			err = r.relieve(ctx)
-			if r.isFull() { // a move that has failed would signal it again at once
+			if r.isFull() { // a pass that has failed would signal it again at once
 				filled, retry = nil, time.After(min(r.Rules().Every, time.Second))
 			}
 		case <-retry:
@@ -203,7 +209,7 @@ func (r *Retainer) Run(ctx context.Context) {
 			return
 		case err == nil:
 			last = ""
-		case errors.Is(err, mappedfile.ErrClosed): // Close has begun during a move, and ctx ends next
+		case errors.Is(err, mappedfile.ErrClosed): // Close has begun during a pass, and ctx ends next
 		case err.Error() != last:
 			last = err.Error()
 			r.logger.Error("old messages not deleted", "err", err)
@@ -220,15 +226,46 @@ func (r *Retainer) round(ctx context.Context) error {
 	defer r.Unlock()
 	r.applyRefuseRatio()
 	defer r.applyRefuseRatio()
-	run := r.newRound(r.byRules(time.UnixMilli(r.store.Now())))
-	r.keepUnconsumed(ctx, run)
-	return errors.Join(r.store.TrimAged(ctx), r.expire(ctx, run)) // a trim needs room, which only the deletion may make
+	run := r.newRound()
+	run.demand = r.byRules
+	return errors.Join(r.store.TrimAged(ctx), r.expireAndRest(ctx, run)) // a trim needs room, which only the deletion may make
+}
+
+// reclaimDelay lets the removals of a moment share one search for dead bytes.
+const reclaimDelay = time.Second
+
+// reclaim frees what is dead. It needs no rule.
+func (r *Retainer) reclaim(ctx context.Context) error {
+	if !r.store.Leads() || !r.Reclaims.Load() {
+		return nil
+	}
+	r.Lock()
+	defer r.Unlock()
+	start, _ := r.files.Log.Bounds()
+	mayFindAny := r.store.LastRemoval() > start || !r.files.Kept.List().IsEmpty() || start > 0 && r.lacksRoom()
+	if !mayFindAny {
+		return nil
+	}
+	defer r.applyRefuseRatio()
+	return r.expireAndRest(ctx, &expiry{demand: noDemand, files: r.Rules().FilesPerRound, pause: r.Rules().Interval, sweep: r.sweepDue()})
+}
+
+// expireAndRest is expire for a run in the background. A search for dead bytes that takes long and finds none is not repeated soon.
+func (r *Retainer) expireAndRest(ctx context.Context, run *expiry) error {
+	const brief = 100 * time.Millisecond
+	began := time.Now()
+	run.seeksDead = began.After(r.rest) || r.lacksRoom()
+	err := r.expire(ctx, run)
+	if took := time.Since(began); run.seeksDead && !run.hasFreed() && took > brief {
+		r.rest = time.Now().Add(restFactor * took)
+	}
+	return err
 }
 
 // newRound returns a run at the pace of the rules. The caller holds the turn.
-func (r *Retainer) newRound(due func(mappedfile.SegmentInfo, int64) service.Urgency) *expiry {
+func (r *Retainer) newRound() *expiry {
 	files, pause := r.Rules().Pace()
-	return &expiry{due: due, files: files, pause: pause, sweep: r.sweepDue()}
+	return &expiry{files: files, pause: pause, sweep: r.sweepDue()}
 }
 
 // Request is the root package's ExpireOptions.
@@ -242,28 +279,20 @@ type Request struct {
 
 // Expire runs one deletion on request.
 func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
-	now := time.UnixMilli(r.store.Now())
 	r.Lock()
 	defer r.Unlock()
 	o.OlderThan, o.MaxBytes = cmp.Or(o.OlderThan, r.Rules().MaxAge), cmp.Or(o.MaxBytes, r.Rules().MaxBytes)
 	_, pause := r.Rules().Pace()
-	run := &expiry{files: o.Files, pause: pause, sweep: !r.Rules().KeepQueues, asked: true, dry: o.DryRun, maxAge: o.OlderThan}
-	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-		overMaxBytes := o.MaxBytes > 0 && total > o.MaxBytes
-		tooBig := overMaxBytes || r.passesMark(f.Start)
-		old := o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)
-		due := max(service.TooBig.When(tooBig), service.Aged.When(old))
-		return max(due, service.Forced.When(o.Force && due != service.NotDue))
+	run := &expiry{files: o.Files, pause: pause, sweep: !r.Rules().KeepQueues, seeksDead: true, asked: true, dry: o.DryRun, maxAge: o.OlderThan}
+	run.demand = func() demand {
+		return demand{age: o.OlderThan, byTopic: true, excess: max(r.overMaxBytes(o.MaxBytes), r.overMark()), force: o.Force}
 	}
 	r.measure(true)
-	r.keepUnconsumed(ctx, run)
 	if o.DryRun {
-		r.addDead(run)
 		err := r.preview(ctx, run)
 		return run.Result, err
 	}
 	err := r.store.TrimAged(ctx)
-	r.addDead(run)
 	err = cmp.Or(r.expire(ctx, run), err)
 	r.applyRefuseRatio()
 	if r.Rules().refuses() {
@@ -276,8 +305,8 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 func (r *Retainer) ExpireAgreed(ctx context.Context, before int64) error {
 	r.Lock()
 	defer r.Unlock()
-	run := r.newRound(func(f mappedfile.SegmentInfo, _ int64) service.Urgency { return service.TooBig.When(f.Start < before) })
-	run.agreed = true
+	run := r.newRound()
+	run.agreed = before
 	if r.watchesSize() || r.Rules().refuses() {
 		run.files = 0 // a follower must keep up with its leader
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// This file says how long the log may be under the limits that refuse puts. The package comment has an example.
+// This file says how long the log may be under the limits that refuse puts.
 
-// step returns the bytes of the log that are moved and deleted together. Each step costs a look at all that is pending, so small
-// segments go several at a time.
+// step returns the bytes of the log that one pass has time to delete, between the mark and the stop of puts. Each pass costs a look
+// at all that is pending, so small segments go several at a time.
 func (r *Retainer) step() int64 {
 	segment := r.files.Log.SegmentSize()
 	limit := r.Rules().MaxDisk
@@ -32,7 +32,7 @@ func (r *Retainer) diskRoom() int64 {
 		return unlimited
 	}
 	blocks := (segment + mappedfile.PageSize - 1) / mappedfile.PageSize * mappedfile.PageSize
-	segments := (limit-r.others()-r.queueCost())/blocks - r.step()/segment // the one that is made ahead, and the copies of a step but one
+	segments := (limit-r.others()-r.queueCost())/blocks - 1 // the one that is made ahead
 	if segments < 1 {
 		return 0
 	}
@@ -45,7 +45,8 @@ func (r *Retainer) bytesRoom() int64 {
 		return unlimited
 	}
 	segment := r.files.Log.SegmentSize()
-	return min(max(2, r.Rules().MaxBytes/segment)*segment, unlimited)
+	segments := max(2, r.Rules().MaxBytes/segment) - r.files.Kept.List().Bytes()/segment
+	return min(max(0, segments)*segment, unlimited)
 }
 
 // unlimited is a length that no log reaches, and to which an offset can still be added.
@@ -55,22 +56,20 @@ const unlimited = math.MaxInt64 / 4
 func (r *Retainer) slack() int64 { return r.files.Log.SegmentSize() / 2 }
 
 // mark returns the length of the log above which its oldest segment is due.
-func (r *Retainer) mark() int64 { return r.room() - r.slack() - r.step() - r.live.Load()/8 }
+func (r *Retainer) mark() int64 { return r.room() - r.slack() - r.step() }
 
-// passesMark reports whether the log from a physical offset on is longer than the mark, with the writes that wait for room.
-func (r *Retainer) passesMark(from int64) bool {
+// overMark returns by how much the log is longer than the mark, with the writes that wait for room.
+func (r *Retainer) overMark() int64 {
 	if !r.Rules().refuses() {
-		return false
+		return 0
 	}
-	length := r.files.Log.Queue().Written() - from // before Wanted, which a write leaves before it is appended
-	return length+r.Size.Wanted.Load() > r.mark()
+	start, _ := r.files.Log.Bounds()
+	length := r.files.Log.Queue().Written() - start // before Wanted, which a write leaves before it is appended
+	return length + r.Size.Wanted.Load() - r.mark()
 }
 
 // overBudget reports whether a limit that refuses puts calls for a deletion.
-func (r *Retainer) overBudget() bool {
-	start, _ := r.files.Log.Bounds()
-	return r.passesMark(start)
-}
+func (r *Retainer) overBudget() bool { return r.overMark() > 0 }
 
 // passesStop reports whether the log is too long for the next put, or for those that wait.
 func (r *Retainer) passesStop() bool {
@@ -82,7 +81,7 @@ func (r *Retainer) passesStop() bool {
 // largestWrite returns the bytes of the largest write that would outlast the next cleaning. One message always may be tried.
 func (r *Retainer) largestWrite() int64 {
 	segment := r.files.Log.SegmentSize()
-	return max(r.mark()-segment-r.live.Load(), segment+segment/2+4*r.queueCost())
+	return max(r.mark()-segment, segment+segment/2+4*r.queueCost())
 }
 
 // errLimit returns the error for a put at the limit.

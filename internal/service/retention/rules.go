@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -112,29 +111,4 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 		}
 	}
 	return c, errs
-}
-
-// byRules returns the test for expiry.due at the given time.
-func (r *Retainer) byRules(now time.Time) func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-	o := r.Rules()
-	hour := slices.Contains(o.Hours, now.In(o.Location).Hour()) || r.isFull()
-	return func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-		old := o.MaxAge > 0 && r.hasAge(f, now, o.MaxAge)
-		due := max(service.Aged.When(old && hour), service.TooBig.When(o.MaxBytes > 0 && total > o.MaxBytes))
-		if !o.byDisk() {
-			return due
-		}
-		u, err := r.Usage()
-		if err == nil && above(u, o.ForceRatio) {
-			return service.Forced
-		}
-		overDiskRatio := err == nil && above(u, o.DiskRatio)
-		oldEnough := old || o.MaxAge == 0
-		return max(due, service.TooBig.When(overDiskRatio && oldEnough))
-	}
-}
-
-// hasAge reports whether the last record of a segment was stored at least age ago. The caller holds the turn.
-func (r *Retainer) hasAge(f mappedfile.SegmentInfo, now time.Time, age time.Duration) bool {
-	return r.ages.StoreTime(f, now.UnixMilli()) <= now.UnixMilli()-age.Milliseconds()
 }

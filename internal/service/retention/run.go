@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"syscall"
+	"path"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -39,32 +41,29 @@ type File struct {
 	Bytes int64
 }
 
-// expiry is one run of deletion.
+// expiry is one run of deletion. It has as many passes as its demand needs.
 type expiry struct {
-	due       func(f mappedfile.SegmentInfo, total int64) service.Urgency // total is the length of f and all later segments
-	files     int                                                         // limit on log segments, or 0
-	step      int                                                         // the same, for a run that also moves nothing from later segments
-	pause     time.Duration                                               // between two segments
-	sweep     bool                                                        // also remove the empty queues of live topics
-	asked     bool                                                        // by Store.Expire: trim and count completely
-	dry       bool                                                        // change nothing
-	agreed    bool                                                        // the group has already agreed on the deletion
-	frugal    bool                                                        // delete only what needs no copy
-	moves     bool                                                        // what is pending may be written again at the end of the log
-	movesJobs bool                                                        // that includes jobs
-	maxAge    time.Duration                                               // 0 for that of the rules
-	left      bool                                                        // the log has left its only segment for this run
-	paused    bool                                                        // the last pass over the segments has ended early, to move only a part at a time
-	tight     int64                                                       // see service.Deletion
-	moved     int64                                                       // SizeWatch.Moved before the run
+	demand    func() demand // for the next pass
+	agreed    int64         // physical offset before which a broker group has agreed on the deletion; only without a demand
+	files     int           // limit on log segments, or 0
+	pause     time.Duration // between two segments
+	maxAge    time.Duration // 0 for that of the rules
+	seeksDead bool          // it also deletes what no rule asks for
+	sweep     bool          // also remove the empty queues of live topics
+	asked     bool          // by Store.Expire: trim and count completely
+	dry       bool          // change nothing
 
-	caughtUp     bool            // no group needs the segment for which the run has stopped any more
-	keptForGroup bool            // KeptFor names a consumer group
-	unconsumed   *unconsumedMark // nil without the rule
+	left         bool                      // the log has left its only segment for this run
+	segments     int                       // that are deleted so far
+	waits        bool                      // KeptFor names a reader
+	keptForGroup bool                      // KeptFor names a consumer group
+	caughtUp     bool                      // no group needs the segment for which the run has stopped any more
+	spared       map[names.Queue]kept.Live // what a dry run has found live
 	Result
 }
 
-func nothingDue(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }
+// mayDelete reports whether the run may take some more segments.
+func (run *expiry) mayDelete(n int) bool { return run.files == 0 || run.segments+n <= run.files }
 
 // expire performs a run. The caller holds the turn.
 func (r *Retainer) expire(ctx context.Context, run *expiry) (err error) {
@@ -106,142 +105,60 @@ func (r *Retainer) finish(ctx context.Context) error {
 	}
 	r.Lock()
 	defer r.Unlock()
-	return r.expire(ctx, &expiry{agreed: true, due: nothingDue})
+	return r.expire(ctx, new(expiry))
 }
 
-// dueFiles yields the log segments to delete, oldest first, each with the pending messages that are lost with it. It yields
-// only dispatched segments, and never the one that is being written.
-func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedfile.SegmentInfo, service.Deletion, service.Counts) error) error {
-	files, total := r.segments()
-	var pending *allPending
-	var dueEnd int64
-	limit := run.files - len(run.Files)
-	run.tight, run.paused, run.maxAge = 0, false, cmp.Or(run.maxAge, r.Rules().MaxAge)
-	if len(files) > 0 && r.isFull() {
-		run.tight = files[0].Start + r.files.Log.SegmentSize()
+// deleteLog makes passes while they free something, and a limit wants more.
+func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
+	if run.demand == nil {
+		return r.deleteAgreed(ctx, run)
 	}
-	for n, f := range files[:max(0, len(files)-1)] {
-		due := run.due(f, total)
-		atLimit := run.files > 0 && n >= limit
-		if atLimit || due == service.NotDue {
-			break
-		}
-		end := f.Start + r.files.Log.SegmentSize()
-		if stays, err := r.keeps(run, run.deletion(end, due)); stays {
+	defer r.logKept(run)
+	defer func() { r.recordBlocked(run, failure) }()
+	run.maxAge = cmp.Or(run.maxAge, r.Rules().MaxAge)
+	if err := r.leaveOnlySegment(ctx, run); err != nil {
+		return err
+	}
+	for end := r.files.Log.Queue().Written(); ; { // puts must not keep the run going for ever
+		before := len(run.Files)
+		err := r.pass(ctx, run)
+		start, _ := r.files.Log.Bounds()
+		if err != nil || len(run.Files) == before || start >= end || !run.mayDelete(1) || run.demand().excess <= 0 {
 			return err
 		}
-		if pending == nil {
-			dueEnd = r.planMoves(ctx, run, f, due, r.dueEnd(run, files, total))
-			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
-			defer endRun()
-			pending = all
-			if err != nil {
+	}
+}
+
+// deleteAgreed deletes the segments that the leader of a broker group has dealt with.
+func (r *Retainer) deleteAgreed(ctx context.Context, run *expiry) error {
+	for _, f := range r.fullSegments() {
+		if f.Start >= run.agreed || !run.mayDelete(1) {
+			break
+		}
+		d := service.Deletion{Before: r.endOf(f), MaxAge: r.Rules().MaxAge, Urgency: service.TooBig, Tight: r.isFull(), Later: run.segments > 0, Agreed: true}
+		if !d.Later {
+			if err := r.syncDerived(ctx); err != nil {
 				return err
 			}
 		}
-		if end > min(pending.upTo, dueEnd) {
-			break
-		}
-		d := run.deletion(end, due)
-		counts, err := r.settle(ctx, run, pending, f, d)
-		mayGo := counts == service.Counts{} || due == service.Forced
-		switch {
-		case errors.Is(err, syscall.ENOSPC):
-			run.Kept = counts
+		if gone, err := r.deleteSegment(ctx, run, f, d); !gone || err != nil {
 			return err
-		case err != nil:
-			return err
-		case run.Kept == service.Counts{} && mayGo:
-			if err := yield(f, d, counts); err != nil {
-				return err
-			}
-		case due == service.Dead && !run.asked && run.tight == 0:
-			return nil
-		case !run.asked:
-			run.Kept = counts
-			return nil
-		default:
-			run.Kept.Add(counts)
 		}
-		total -= f.Length
 	}
 	return nil
 }
 
-// segments returns the segments that hold records, and their total length.
-func (r *Retainer) segments() (files []mappedfile.SegmentInfo, total int64) {
-	_, end := r.files.Log.Bounds()
-	files = slices.DeleteFunc(r.files.Log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
-	for _, f := range files {
-		total += f.Length
-	}
-	return files, total
-}
-
-// errStopDeleting ends dueFiles early.
-var errStopDeleting = errors.New("no more segments can be deleted")
-
-// deleteLog deletes the due segments. On a full disk each deletion may make the room to move what keeps the next segment.
-func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
-	defer r.logPending(run)
-	defer r.logUnconsumed(run)
-	run.moved = r.Size.Moved.Load()
-	defer func() { r.recordBlocked(run, failure) }()
-	if err := r.leaveOnlySegment(ctx, run); err != nil {
-		return err
-	}
-	end := r.files.Log.Queue().Written() // past it, the run would copy its own copies without end
-	for {
-		before := len(run.Files)
-		err := r.deleteDue(ctx, run)
-		start, _ := r.files.Log.Bounds()
-		keptOnFullDisk := run.tight != 0 && run.Kept != (service.Counts{})
-		madeRoom := len(run.Files) != before
-		goesOn := keptOnFullDisk || run.paused
-		if err != nil || !goesOn || !madeRoom || start >= end {
-			return err
-		}
-		run.Kept = service.Counts{}
+// showProgress lets the puts that wait for room go on during a long run.
+func (r *Retainer) showProgress() {
+	r.Size.Steps.Add(1)
+	if r.Rules().refuses() {
+		r.ArmSizeWatch(true)
 	}
 }
 
-// deleteDue deletes segments one by one, as far as one count of the pending messages allows.
-func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
-	later := false
-	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, d service.Deletion, counts service.Counts) (err error) {
-		switch {
-		case !later:
-			err = r.syncDerived(ctx)
-			if run.unconsumed != nil {
-				run.unconsumed.get() // while the messages are there
-			}
-		case r.Rules().Interval == 0 && r.tooLong(), r.overBudget(): // puts wait, so there is no pause
-			err = ctx.Err()
-		default:
-			err = r.pause(ctx, run.pause)
-		}
-		if err != nil {
-			return err
-		}
-		d.Later, later = later, true
-		names, err := r.drop(ctx, d)
-		r.recordDeleted(run, names, f.Length)
-		if len(names) > 0 {
-			run.Dropped.Add(counts)
-		} else if err == nil {
-			err = errStopDeleting // the log ends there
-		}
-		return err
-	})
-	if errors.Is(err, errStopDeleting) {
-		return nil
-	}
-	return err
-}
-
-// logPending reports the pending messages that a run has deleted. It reports those that it has kept only once, until deletion
-// gets past them.
-func (r *Retainer) logPending(run *expiry) {
+// logKept reports the pending messages that a run has deleted. It reports what keeps old segments only once, until deletion
+// gets past that.
+func (r *Retainer) logKept(run *expiry) {
 	log := r.logger
 	if run.Dropped.IDs > 0 {
 		log.Warn("ids of batches deleted by force; after a restart they count as new", "ids", run.Dropped.IDs)
@@ -250,15 +167,22 @@ func (r *Retainer) logPending(run *expiry) {
 		log.Error("owed messages deleted by force; they will never be delivered",
 			"delayed", run.Dropped.Delayed, "transactions", run.Dropped.Transactions, "jobs", run.Dropped.Jobs)
 	}
-	switch kept := run.Kept != (service.Counts{}); {
-	case kept && !r.yielding:
+	switch stays := run.Kept != (service.Counts{}); {
+	case stays && !r.yielding:
 		start, _ := r.files.Log.Bounds()
-		log.Warn("retention keeps old segments that are due, because delayed messages, open transactions, jobs, values or ids of batches wait in them",
-			"offset", start, "delayed", run.Kept.Delayed, "transactions", run.Kept.Transactions, "ids", run.Kept.IDs, "jobs", run.Kept.Jobs,
-			"values", run.Kept.Values)
+		log.Warn("retention keeps old segments that are due, because delayed messages, open transactions, jobs or ids of batches wait in them",
+			"offset", start, "delayed", run.Kept.Delayed, "transactions", run.Kept.Transactions, "ids", run.Kept.IDs, "jobs", run.Kept.Jobs)
 		r.yielding = true
-	case !kept && len(run.Files) > 0:
+	case !stays && len(run.Files) > 0:
 		r.yielding = false
+	}
+	if run.KeptFor != "" && run.KeptFor != r.keptFor {
+		r.keptFor = run.KeptFor
+		if run.keptForGroup { // its messages have waited for longer than MaxAge, or fill the store
+			log.Error("retention keeps old segments, because a group has not consumed them", "consumer", run.KeptFor)
+		} else {
+			log.Warn("retention keeps old segments, because a copy or the backup has not fetched them", "consumer", run.KeptFor)
+		}
 	}
 }
 
@@ -304,14 +228,7 @@ func (r *Retainer) announce(names []string) {
 	}
 }
 
-// dueEnd returns the physical offset up to which a run wants to delete. total is the length of all files.
-func (r *Retainer) dueEnd(run *expiry, files []mappedfile.SegmentInfo, total int64) (end int64) {
-	for n, f := range files[:max(0, len(files)-1)] {
-		atLimit := run.step > 0 && n >= run.step
-		if atLimit || run.due(f, total) == service.NotDue {
-			break
-		}
-		end, total = f.Start+r.files.Log.SegmentSize(), total-f.Length
-	}
-	return end
+// hasFreed reports whether a run has deleted a segment or a kept file.
+func (run *expiry) hasFreed() bool {
+	return len(run.Files) > 0 && path.Dir(run.Files[0].Name) == layout.CommitLog
 }

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/write"
-	"github.com/rocketstore/rocketstore/internal/service"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // watchesSize reports whether MaxBytes acts at once, instead of in rounds, and refuses no put.
@@ -19,7 +17,7 @@ func (r *Retainer) watchesSize() bool {
 func (r *Retainer) sizeLimit() int64 {
 	start, _ := r.files.Log.Bounds()
 	segment := r.files.Log.SegmentSize()
-	return start + min(max(1, r.Rules().MaxBytes/segment)*segment, unlimited)
+	return start + min(max(1, (r.Rules().MaxBytes-r.files.Kept.List().Bytes())/segment)*segment, unlimited)
 }
 
 // tooLong reports whether the log exceeds a MaxBytes that acts at once.
@@ -70,7 +68,7 @@ const shortestRefusal = 10 * time.Millisecond
 // addStop adds the limits that refuse puts.
 func (r *Retainer) addStop(l *write.Limits, end int64, works bool, since look) {
 	start, _ := r.files.Log.Bounds()
-	l.Slack, l.Advance, l.Largest, l.Full = r.slack(), r.step(), r.largestWrite(), r.errLimit()
+	l.Slack, l.Largest, l.Full = r.slack(), r.largestWrite(), r.errLimit()
 	if r.Rules().MaxDisk > 0 {
 		l.QueueCost = r.queueCost()
 		l.Charged += l.QueueCost + r.diskRoom() - r.room() // the latter is what MaxBytes leaves unused
@@ -109,9 +107,6 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	since := r.beginLook()
 	r.measure(false)
 	leads := r.store.Leads()
-	if leads {
-		r.weighNowAndThen()
-	}
 	if !leads || !r.exceedsSize() {
 		r.ArmSizeWatch(leads) // puts may have passed the limit by now, which is no failure of deletion
 		return nil
@@ -129,75 +124,37 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	}
 	r.Lock()
 	defer r.Unlock()
-	moved := r.Size.Moved.Load()
 	works, err := r.clean(ctx)
 	if !works && r.passesStop() && !r.lacksRoom() {
 		r.awaitTidying(ctx)
 	}
-	unhindered := err == nil && !r.isKept() && r.Size.Moved.Load() == moved
+	unhindered := err == nil && !r.isKept()
 	missedASegment := unhindered && r.lastSegment() > last // the run may not have seen the one that puts have just left
 	r.arm(works || missedASegment, since)
 	return err
 }
 
-// weighNowAndThen keeps the mark up to date while the log approaches it.
-func (r *Retainer) weighNowAndThen() {
-	start, end := r.files.Log.Bounds()
-	if !r.Rules().refuses() || !r.TryLock() {
-		return
-	}
-	defer r.Unlock()
-	matters := end-start > r.room()/2 || r.live.Load() > 0
-	if matters && max(end-r.weighedAt, r.weighedAt-end) >= r.step() {
-		r.weighLog()
-	}
-}
-
-// clean deletes segments step by step, until the log is short enough or a lap is over. It reports whether deletion works.
-func (r *Retainer) clean(ctx context.Context) (works bool, err error) {
+// clean makes passes until the log is short enough. It reports whether deletion works.
+func (r *Retainer) clean(ctx context.Context) (works bool, _ error) {
 	r.confirmCharges(ctx)
 	if r.lacksRoom() {
 		r.store.Tidy()
 	}
 	sweepErr := r.sweepForRoom(ctx)
-	r.continueLap()
+	end := r.files.Log.Queue().Written()
 	for tries := 0; r.exceedsSize(); {
-		start, _ := r.files.Log.Bounds()
-		run := r.newStep(ctx)
-		err = r.expire(ctx, run)
-		if err == nil && run.LogStart == start && run.caughtUp && tries < 3 {
+		run := &expiry{demand: r.bySize, pause: r.Rules().Interval, sweep: r.overBudget() && r.sweepsForRoom()}
+		err := r.expire(ctx, run)
+		switch {
+		case err == nil && !run.hasFreed() && run.caughtUp && tries < 3:
 			tries++
-			continue
-		}
-		if err != nil || run.LogStart == start {
+		case err != nil || !run.hasFreed():
 			return false, errors.Join(sweepErr, err)
-		}
-		over, futile := r.endLap()
-		if over && r.exceedsSize() {
-			return !futile, sweepErr
-		}
-		r.continueLap()
-		r.ArmSizeWatch(true)
-		if !r.Rules().refuses() && run.Kept != (service.Counts{}) {
-			return false, nil
+		case run.LogStart >= end: // the other rules get a turn
+			return true, sweepErr
 		}
 	}
-	r.lap, r.packing = nil, 1
 	return true, sweepErr
-}
-
-// newStep returns a run that deletes the next segments that a size makes due.
-func (r *Retainer) newStep(ctx context.Context) *expiry {
-	run := &expiry{pause: r.Rules().Interval}
-	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-		overMaxBytes := r.watchesSize() && total > r.Rules().MaxBytes
-		return service.TooBig.When(overMaxBytes || r.passesMark(f.Start))
-	}
-	if r.overBudget() {
-		run.step, run.sweep = int(r.step()/r.files.Log.SegmentSize()), r.sweepsForRoom()
-	}
-	r.keepUnconsumed(ctx, run)
-	return run
 }
 
 // lastSegment returns the physical offset at which the segment of the last record begins.

@@ -51,7 +51,7 @@ func (r *Retainer) sweepForRoom(ctx context.Context) error {
 	if !r.sweepsForRoom() || !r.overBudget() || start == r.sweptTo {
 		return nil
 	}
-	return r.expire(ctx, &expiry{agreed: true, sweep: true, due: nothingDue})
+	return r.expire(ctx, &expiry{sweep: true})
 }
 
 // shelve frees the memory of the deleted topics that have neither files nor records. No cut can bring them back.

@@ -191,15 +191,15 @@ func (e *Engine) Restore() error {
 	return nil
 }
 
-// Pending counts the open transactions.
-func (e *Engine) Pending(service.Deletion) (service.Pending, error) {
-	var offsets []int64
+// Name pins the open transactions. A prepared message of 3.1 is in no queue, and the state table goes with the log.
+func (e *Engine) Name(_ context.Context, d service.Deletion, live *service.Live) error {
 	for t, err := range e.Open() {
 		if err == nil {
-			offsets = append(offsets, t.PhysicalOffset)
-		} else if !reader.IsGone(err) {
-			return nil, err
+			err = transaction.Pin(e.store.Reader(), t.PhysicalOffset, d, live)
+		}
+		if err != nil && !reader.IsGone(err) {
+			return err
 		}
 	}
-	return transaction.Pending(e.store.Reader(), offsets), nil
+	return nil
 }

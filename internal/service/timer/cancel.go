@@ -29,9 +29,6 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 		if err := s.store.Reader().Unstage(s.written - 1); err != nil {
 			return err
 		}
-		if err := s.awaitRolled(ctx); err != nil {
-			return err
-		}
 		at, err := s.find(offset)
 		if err != nil {
 			return err
@@ -104,11 +101,11 @@ func (s *Service) find(offset int64) (int64, error) {
 	}
 	rd := s.store.Reader()
 	q := rd.Queue(names.TimerTopic, 0)
-	own, err := q.MinFor(offset)
+	own, err := rd.MinFor(q, offset)
 	if err != nil {
 		return -1, err
 	}
-	if u, err := q.Get(own); err != nil && !reader.IsGone(err) {
+	if u, err := rd.Unit(q, own); err != nil && !reader.IsGone(err) {
 		return -1, err
 	} else if err != nil || u.PhysicalOffset != offset {
 		own = -1

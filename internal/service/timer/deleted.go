@@ -24,7 +24,7 @@ const sweepStep = 4096
 // dropDeleted ends the timers of deleted topics.
 func (s *Service) dropDeleted(ctx context.Context) (err error) {
 	last := min(s.store.LastDeletion(), s.store.Reader().Dispatched())
-	if start, _ := s.store.Reader().Bounds(); last <= start {
+	if start, _ := s.store.Reader().Bounds(); last == 0 || last < start {
 		return nil
 	}
 	var waiting timerindex.Set

@@ -123,9 +123,6 @@ func (d *delivery) deliverDue(ctx context.Context, now int64) error {
 		}
 		d.settledAt = now
 	}
-	if err := d.awaitRolled(ctx); err != nil { // or later timers would overtake the rolled ones
-		return err
-	}
 	if err := d.listEnded(ctx); err != nil { // first, because the next opening takes any done list as a sign that all are there
 		return err
 	}

@@ -22,7 +22,6 @@ type pass struct {
 	draft      *batches.Draft
 	doneList   timerindex.DoneList
 	size       int64 // about the bytes so far
-	moving     bool  // retention waits for the pass
 	properties properties
 	message    message.Message
 	body       []byte
@@ -51,10 +50,6 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 	}
 	p.draft.Hurry()
 	p.draft.MayUse(reserve.Completing)
-	if p.moving {
-		p.draft.MayUse(reserve.Freeing)
-		p.draft.Move()
-	}
 	err := p.draft.Commit(ctx)
 	if _, stored := p.draft.Stored(); !stored {
 		return err

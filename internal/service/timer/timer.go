@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -22,7 +23,7 @@ import (
 type Options struct {
 	FS      mappedfile.FS
 	Batches *batches.Service
-	// Hold turns delivery and rolling off.
+	// Hold turns delivery off.
 	Hold bool
 	// RealClock reports that the store's clock is the system's. That rarely jumps, so the service sleeps longer. It also has
 	// fractions of a millisecond, so a timer waits until its millisecond is over.
@@ -56,7 +57,8 @@ type Service struct {
 	source   *reader.Source
 	pass     pass
 	written  int64               // physical offset after the last pass
-	rolled   int64               // the same for the last pass that rolled timers
+	pruned   *kept.List          // with which the index was last compared, or nil
+	prunedTo int64               // the first timer in the log then
 	swept    int64               // physical offset of the last deletion of a topic whose timers have ended
 	unlisted timerindex.DoneList // what has ended, but no done list says so yet
 	dropped  []int64             // the same for deleted topics; an export need not wait for their done list
@@ -101,11 +103,25 @@ func (s *Service) catchUp(ctx context.Context) error {
 	if len(skipped) > 0 {
 		s.opts.Logger.Error("notes of finished timers are unreadable, so delivered or cancelled messages may arrive", "notes", len(skipped), "err", skipped[0])
 	}
+	s.dropUnkept()
 	if err == nil && !s.adopted {
 		err = s.adopt(ctx, upTo)
 	}
 	s.unlisted.Done = append(s.unlisted.Done, s.index.Unlisted()...)
 	return err
+}
+
+// dropUnkept ends the timers that a pass has left out, among the kept ones. The cache may be older than that pass.
+func (s *Service) dropUnkept() {
+	rd := s.store.Reader()
+	q, list := rd.Queue(names.TimerTopic, 0), rd.Kept().List()
+	if _, ok := rd.KeptOf(q); !ok {
+		return
+	}
+	if first, _ := q.Bounds(); list != s.pruned || first != s.prunedTo {
+		s.index.EndUnkept(s.source, first)
+		s.pruned, s.prunedTo = list, first
+	}
 }
 
 // settle is catchUp that also waits for the records which dispatch has not reached.
@@ -138,7 +154,7 @@ func (s *Service) Undo(*cut.Plan) error {
 func (s *Service) Restore() error {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
-	s.index, s.written, s.rolled, s.swept = nil, 0, 0, 0
+	s.index, s.written, s.pruned, s.swept = nil, 0, nil, 0
 	s.unlisted, s.dropped, s.exported, s.takeover = timerindex.DoneList{}, nil, exportMark{}, takeover{}
 	s.restored.Store(true)
 	return nil
@@ -177,18 +193,5 @@ func (s *Service) WithIndex(ctx context.Context, f func(*timerindex.Index) error
 	if s.unused() {
 		return nil
 	}
-	return s.update(ctx, func() error {
-		if err := s.awaitRolled(ctx); err != nil {
-			return err
-		}
-		return f(s.index)
-	})
-}
-
-// awaitRolled brings the copies that earlier passes have rolled into the index.
-func (s *Service) awaitRolled(ctx context.Context) error {
-	if s.store.Reader().Dispatched() >= s.rolled {
-		return s.catchUp(ctx)
-	}
-	return s.settle(ctx)
+	return s.update(ctx, func() error { return f(s.index) })
 }

@@ -63,22 +63,17 @@ type Open struct {
 	Checks         int
 }
 
-// Pending counts the open transactions at some physical offsets. A deleted record does not count, and a damaged one counts only
-// while a peer may still repair it.
-func Pending(rd *reader.Reader, offsets []int64) service.Pending {
-	return func(from, to int64, n *service.Counts) error {
-		for _, at := range offsets {
-			if at < from || at >= to {
-				continue
-			}
-			_, v, err := rd.Read(at)
-			v.Release()
-			if err == nil || errors.Is(err, reader.ErrNotMended) {
-				n.Transactions++
-			} else if !reader.IsGone(err) {
-				return err
-			}
-		}
+// Pin makes an open transaction that no kept file can hold keep its segment, unless its record is gone or damaged.
+func Pin(rd *reader.Reader, physical int64, d service.Deletion, live *service.Live) error {
+	if physical >= d.Before {
 		return nil
 	}
+	_, v, err := rd.Read(physical)
+	v.Release()
+	if err == nil || errors.Is(err, reader.ErrNotMended) {
+		live.Pins = append(live.Pins, service.Pin{Physical: physical, Counts: service.Counts{Transactions: 1}})
+	} else if !reader.IsGone(err) {
+		return err
+	}
+	return nil
 }

@@ -24,7 +24,7 @@ type Copy struct {
 	First        FirstLetter
 }
 
-// FirstLetter is the record of a dead letter before retention has moved it.
+// FirstLetter is the record of a dead letter before an earlier release has moved it.
 type FirstLetter struct {
 	Time int64 // its store time, ms
 	At   int64 // its queue offset
@@ -76,6 +76,9 @@ func (c *Copies) read(ctx context.Context, src Source, q windowKey, from int64) 
 		c.windows[q] = w
 	}
 	for w.dropBefore(from); w.to < end && ctx.Err() == nil; w.to++ {
+		if w.to = state.SkipGap(src, q.Topic, q.ID, w.to); w.to >= end {
+			break
+		}
 		r, err := state.Intact(src, q.Topic, q.ID, w.to)
 		if err != nil {
 			return nil, err
@@ -93,10 +96,15 @@ func (c *Copies) read(ctx context.Context, src Source, q windowKey, from int64) 
 	return w.copies, ctx.Err()
 }
 
-// Forget frees the windows of the queues that have lost the records which they describe.
-func (c *Copies) Forget(src Source) {
+// Forget frees the copies that retention has taken, and the windows that are left without any.
+func (c *Copies) Forget(isGone func(names.Queue, Copy) bool) {
 	for q, w := range c.windows {
-		if first, end := src.Bounds(q.Topic, q.ID); first >= min(w.to, end) {
+		for k, list := range w.copies {
+			if w.copies[k] = slices.DeleteFunc(slices.Clone(list), func(c Copy) bool { return isGone(q.Queue, c) }); len(w.copies[k]) == 0 {
+				delete(w.copies, k)
+			}
+		}
+		if len(w.copies) == 0 {
 			delete(c.windows, q)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/codec"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // Offset is a consumer offset that a batch sets.
@@ -44,12 +43,6 @@ func (n *Trailer) AppendTo(b []byte) []byte {
 
 func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
-}
-
-// MarkMoved marks a trailer as a copy of ids that were committed at a time in ms. A reader that ignores the mark takes the
-// ids for younger, and only remembers them longer.
-func MarkMoved(m *message.Message, committed int64) {
-	m.ReconsumeTimes, m.BornTimestamp = 1, max(1, committed) // 0 would stand for the store time
 }
 
 // CommitTime returns when the ids of a trailer's record were committed, in ms, and whether the record is a copy.

@@ -105,7 +105,11 @@ func hasTag(u consumequeue.Unit, tag string) bool {
 // FindDamagedTimers adds the damaged timers that a [Reader] does not meet, because the index never knew them as check points.
 // It reads all units of the timer queue.
 func (s *State) FindDamagedTimers(ctx context.Context, src Source, index *timerindex.Index) error {
-	for at, end := src.Bounds(names.TimerTopic, 0); at < end && ctx.Err() == nil; at++ {
+	first, end := src.Bounds(names.TimerTopic, 0)
+	for at := range state.Offsets(src, names.TimerTopic, 0, first, end) {
+		if ctx.Err() != nil {
+			break
+		}
 		u, err := src.Unit(names.TimerTopic, 0, at)
 		mayBePoint := !u.Valid() || hasTag(u, revive.TagCheckPoint)
 		if err == nil && mayBePoint && index.Waits(at) {
@@ -160,6 +164,9 @@ func (s *State) findMissingIn(ctx context.Context, src Source, q names.Queue, of
 		gap = at + 1
 	}
 	for at := from; at < min(next, end+1) && ctx.Err() == nil; at++ {
+		if kept := state.SkipGap(src, q.Topic, q.ID, at); kept > at { // a pass has left these out
+			at, gap = kept, kept
+		}
 		switch _, err := src.Unit(q.Topic, q.ID, at); {
 		case errors.Is(err, mappedfile.ErrOutOfRange):
 			continue

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -38,6 +39,7 @@ type pop struct {
 	attempt     attempt
 	open, acked []int64
 	timers      []int64 // queue offsets of its records that wait in the timer
+	queued      []Range // its records in the revive queues
 	first, last int64   // offsets in the revive queue: of any of its records, and of the check point; notQueued for none
 }
 
@@ -77,7 +79,7 @@ func (r *Reader) AddQueues(ctx context.Context) error {
 
 func (r *Reader) addRanges(ctx context.Context, ranges ...Range) error {
 	for _, q := range ranges {
-		for at := q.From; at < q.To; at++ {
+		for at := range state.Offsets(r.src, q.Topic, q.ID, q.From, q.To) {
 			if err := r.read(ctx, q.Queue, at); err != nil {
 				return err
 			}
@@ -199,6 +201,8 @@ func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64
 	}
 	if string(stored.Topic) == names.TimerTopic {
 		p.timers, at = append(p.timers, at), notQueued
+	} else {
+		p.queued = append(p.queued, Range{place, at, at + 1})
 	}
 	p.first = min(p.first, at)
 	if !decoded.CheckPoint {

@@ -83,7 +83,7 @@ func Seek(src Source, q names.Queue, physical int64) (int64, error) {
 
 // nextUnit returns the first valid unit of a range, with its queue offset. Without one, it returns the end of the range.
 func nextUnit(src Source, r Range) (int64, consumequeue.Unit, error) {
-	for at := r.From; at < r.To; at++ {
+	for at := range state.Offsets(src, r.Topic, r.ID, r.From, r.To) {
 		u, err := src.Unit(r.Topic, r.ID, at)
 		if errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, mappedfile.ErrCorrupt) {
 			continue

@@ -127,6 +127,26 @@ func (s *State) FinishedTimers() (sets [][]int64) {
 	return sets
 }
 
+// Records returns the records that the open jobs rest on: their check points with all acknowledgements, and the losses that await
+// their remedy.
+func (s *State) Records() (all []Range) {
+	for id, p := range s.pops {
+		gq := s.Queues[QueueKeyOf(id.Topic, id.Group, id.QueueID)]
+		isOpen := func(at int64) bool { return gq.Jobs[at] != nil && !gq.Jobs[at].Removed && !gq.Jobs[at].Gone }
+		if !slices.ContainsFunc(p.open, isOpen) {
+			continue
+		}
+		all = append(all, p.queued...)
+		for _, at := range p.timers {
+			all = append(all, Range{timerQueue, at, at + 1})
+		}
+	}
+	for _, l := range s.Lost {
+		all = append(all, l.Range)
+	}
+	return all
+}
+
 // ReviveOffsets returns the offsets in the revive queues that can move. They stay before each open check point, and before
 // the acknowledgements of each check point that they do not pass. Use them only if nothing is lost.
 func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {

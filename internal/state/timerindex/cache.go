@@ -56,7 +56,8 @@ func (m cacheMark) matches(src state.Source, topic string, logStart int64) bool 
 	if m.Next < 0 {
 		return false
 	}
-	if expired := m.Next <= first && m.Physical < logStart; expired {
+	isGone := m.Next <= first || state.SkipGap(src, topic, 0, m.Next-1) >= m.Next
+	if isGone && m.Physical < logStart {
 		return true
 	}
 	return m.Physical >= 0 && m == markOf(src, topic, m.Next)

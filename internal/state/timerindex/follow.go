@@ -56,6 +56,15 @@ func (x *Index) trim(first int64) {
 	x.first, x.nextTimer = first, max(x.nextTimer, first)
 }
 
+// EndUnkept ends the timers before a queue offset that lie in the gaps between kept ones.
+func (x *Index) EndUnkept(src state.Source, before int64) {
+	for at := range x.Waiting(Any).Within(0, before) {
+		if state.SkipGap(src, names.TimerTopic, 0, at) != at {
+			x.End(at)
+		}
+	}
+}
+
 func (x *Index) readDoneList(ctx context.Context, src state.Source, r *commitlog.Record) error {
 	if err := x.doneList.Decode(r.Body); err != nil {
 		return err
@@ -76,6 +85,9 @@ func (x *Index) readDoneList(ctx context.Context, src state.Source, r *commitlog
 
 func (x *Index) readTimers(ctx context.Context, src state.Source, upTo int64) error {
 	for _, end := src.Bounds(names.TimerTopic, 0); x.nextTimer < end; x.nextTimer++ {
+		if x.nextTimer = state.SkipGap(src, names.TimerTopic, 0, x.nextTimer); x.nextTimer >= end {
+			break
+		}
 		if x.nextTimer%blockSize == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -170,8 +170,15 @@ func (s *Store) Bodies(t *testing.T, topic string) (bodies []string) {
 // Pending counts a service's pending messages in the whole log.
 func Pending(t *testing.T, s service.Service) (n service.Counts) {
 	t.Helper()
-	pending, err := s.Pending(service.Deletion{})
-	require.NoError(t, err)
-	require.NoError(t, pending(0, math.MaxInt64, &n))
+	var live service.Live
+	require.NoError(t, s.Name(t.Context(), service.Deletion{Before: math.MaxInt64}, &live))
+	for _, needs := range live.Needs {
+		for _, need := range needs {
+			n.Add(need.Each, need.To-need.From)
+		}
+	}
+	for _, pin := range live.Pins {
+		n.Add(pin.Counts, 1)
+	}
 	return n
 }

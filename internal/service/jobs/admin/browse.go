@@ -127,7 +127,7 @@ func (b *browser) findPlaces(ctx context.Context, s *Survey) error {
 	case Unread:
 		b.work, err = v.OpenJobs(ctx, b.Key)
 		for _, id := range v.QueueIDs(b.Topic) {
-			first, end := v.Bounds(b.Topic, id)
+			first, end := b.Store.Visible(b.Store.Reader().Queue(b.Topic, id))
 			b.unread = append(b.unread, unreadRun{id, v.Unread(b.Key, backlog.Span{ID: id, First: first, End: end})})
 		}
 	}

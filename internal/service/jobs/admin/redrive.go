@@ -27,7 +27,7 @@ func Redrive(ctx context.Context, s *jobs.Service, k pops.Key) (n int64, err err
 				err := redriveLetter(j, e, letters[taken])
 				if err == nil {
 					added++
-				} else if !errors.Is(err, mappedfile.ErrOutOfRange) || !hasExpired(s, letters[taken]) {
+				} else if !errors.Is(err, mappedfile.ErrOutOfRange) || !hasExpired(s, k, letters[taken]) {
 					return err
 				}
 			}
@@ -45,9 +45,9 @@ func Redrive(ctx context.Context, s *jobs.Service, k pops.Key) (n int64, err err
 }
 
 // hasExpired reports whether retention has deleted a dead letter since it was listed.
-func hasExpired(s *jobs.Service, c backlog.Copy) bool {
-	start, _ := s.Store.Reader().Bounds()
-	return c.Physical < start
+func hasExpired(s *jobs.Service, k pops.Key, c backlog.Copy) bool {
+	rd := s.Store.Reader()
+	return !rd.Has(rd.Queue(k.DeadLetters(), 0), c.At, c.Physical)
 }
 
 // endLetters adds a mark about dead letters, after the copies that they have become.

@@ -138,11 +138,11 @@ func find(ctx context.Context, j *jobs.Joint, g *jobs.Group, id backlog.ID) (*wh
 // originalOf returns the place of a message in the topic, if the group has yet to finish it there.
 func originalOf(g *jobs.Group, id backlog.ID) (_ board.Position, ok bool) {
 	q := g.Store.Reader().Queue(g.Topic, id.QueueID)
-	first, end := g.Store.Visible(q)
+	first, end := g.Store.Held(q)
 	if id.Offset < first || id.Offset >= end {
 		return board.Position{}, false
 	}
-	if u, err := q.Get(id.Offset); err == nil && u.IsFiller() {
+	if u, err := g.Store.Reader().Unit(q, id.Offset); err == nil && u.IsFiller() {
 		return board.Position{}, false
 	}
 	gq := g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: id.QueueID})

@@ -24,8 +24,6 @@ type Board struct {
 	Unlined    []*Job // of an ordered group: the jobs whose keys are not read yet
 	Unrecorded bool   // some finished jobs may still be open in the log
 
-	Parked     map[Position]*Job   // by the places that receipts may still name
-	former     map[*Job][]Position // the keys of parked
 	Renewed    map[*Job]struct{}   // the jobs with a holder; it may list others
 	LastErrors map[*Job]string     // those that are newer than the records of their jobs
 
@@ -187,17 +185,6 @@ func (b *Board) disown(j *Job) {
 		}
 		b.offer(l)
 		b.Lines.dropIdle(l)
-	}
-}
-
-// Relocate gives a job another record. Its state, its lease and its rank stay.
-func (b *Board) Relocate(j *Job, gq *Queue, offset int64) {
-	b.Touch(j.Queue)
-	j.Queue.leave(j)
-	j.Offset = offset
-	gq.enter(j)
-	if j.State == Waiting && j.Line == nil {
-		b.enqueue(j)
 	}
 }
 

@@ -148,10 +148,6 @@ func (tr *trial) step() {
 	case n == 12 && anyJob != nil:
 		anyJob.hasPoint = true
 		tr.SetLogged(anyJob.Job, Pointed)
-	case n == 13 && anyJob != nil: // moved by retention
-		anyJob.hasPoint, anyJob.Logged = true, Pointed
-		tr.Relocate(anyJob.Job, tr.retries, tr.retries.Next)
-		tr.retries.Next++
 	}
 }
 

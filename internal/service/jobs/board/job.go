@@ -258,11 +258,3 @@ func (j *Job) HasKeyedPoint() bool { return len(j.Points) > 0 && j.Points[0].Key
 func (j *Job) IsWithWorker(now int64) bool {
 	return (j.State == Running || j.State == Refused) && j.EndsAfter(now)
 }
-
-// ParkedTries returns the attempts that the check point of a parked job counts. Its copy counts the others.
-func (j *Job) ParkedTries() int32 {
-	if j.InLine() {
-		return 0
-	}
-	return int32(min(1, j.Attempt()))
-}

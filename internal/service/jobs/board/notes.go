@@ -2,7 +2,7 @@ package board
 
 import "github.com/rocketstore/rocketstore/internal/state/pops"
 
-// Few jobs have an error, a former place or a renewal. So the board keeps those in maps, which leaves a job small.
+// Few jobs have an error or a renewal. So the board keeps those in maps, which leaves a job small.
 
 // Position is the place of a message in a group's queues.
 type Position struct {
@@ -10,27 +10,8 @@ type Position struct {
 	Offset int64
 }
 
-// RememberPlace lets the receipts of a job find it after it has left its present record.
-func (b *Board) RememberPlace(j *Job) {
-	if !Leased.Has(j.State) || j.Issued < 0 {
-		return
-	}
-	if b.Parked == nil {
-		b.Parked, b.former = map[Position]*Job{}, map[*Job][]Position{}
-	}
-	at := Position{j.Queue.QueueKey, j.Offset}
-	b.Parked[at], b.former[j] = j, append(b.former[j], at)
-}
-
-// forgetJob drops the former places and the error of a job that has ended.
+// forgetJob drops the error of a job that has ended.
 func (b *Board) forgetJob(j *Job) {
-	for _, at := range b.former[j] {
-		delete(b.Parked, at)
-	}
-	delete(b.former, j)
-	if len(b.former) == 0 {
-		b.Parked, b.former = nil, nil
-	}
 	delete(b.LastErrors, j)
 	if len(b.LastErrors) == 0 {
 		b.LastErrors = nil

@@ -71,12 +71,6 @@ func (b *Board) Exhausted(j *Job) bool {
 // NeedsDeadLetter reports whether a job has used up its attempts, and is not known to be too large for a dead letter.
 func (b *Board) NeedsDeadLetter(j *Job) bool { return b.Exhausted(j) && j.Condition != Oversized }
 
-// StaysUnread reports whether a job must not become a retry when it moves, because it only waits behind its key.
-func (b *Board) StaysUnread(j *Job) bool {
-	mayWait := b.Order.isOwn() || !b.IsOpen()
-	return mayWait && j.InLine() && !j.Queue.HasRetries()
-}
-
 // Overtakes reports whether an older job of a run may be open. The group's offset then cannot pass this one.
 func (b *Board) Overtakes(j *Job) bool {
 	if b.Order != InRuns || j.HasPoint() {

@@ -75,10 +75,6 @@ func TestAFinishedJobLeavesNoNote(t *testing.T) {
 	j := tr.Add(tr.topic, 4)
 	tr.Start(j, 10)
 	tr.SetLastError(j, "no route")
-	tr.RememberPlace(j)
-	tr.Relocate(j, tr.retries, 0)
-	require.Same(t, j, tr.Parked[Position{pops.QueueKey{}, 4}])
 	tr.Finish(j)
-	require.Nil(t, tr.Parked)
 	require.Nil(t, tr.LastErrors)
 }

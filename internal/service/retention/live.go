@@ -1,0 +1,238 @@
+package retention
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/removals"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// This file finds what is live. It changes nothing.
+
+// survey is what a pass knows of the store. All its offsets are physical.
+type survey struct {
+	*Retainer
+	demand
+	segments []mappedfile.SegmentInfo // that may go
+	start    int64                    // of the log
+	aged     int64                    // end of the segments that have the demand's age
+	reach    int64                    // a pass looks for dead bytes before it
+	mayKeep  bool                     // new kept files are allowed
+
+	served  []served
+	young   int64 // each message that is too old for its own queue lies before it
+	live    service.Live
+	namedTo int64 // the holders were asked up to here; -1 before that
+}
+
+// served describes the messages that consumers can read in one queue, by their queue offsets.
+type served struct {
+	kept.Span
+	queue  *consumequeue.Queue
+	young  int64           // the first that neither its topic's age takes, nor the age of kept messages
+	unread removals.Unread // math.MaxInt64 if no group keeps any
+}
+
+// newSurvey returns nil if a demand leaves nothing to look for.
+func (r *Retainer) newSurvey(d demand, seeksDead bool) (*survey, error) {
+	s := &survey{Retainer: r, demand: d, segments: r.fullSegments(), namedTo: -1}
+	s.start, _ = r.files.Log.Bounds()
+	s.aged = r.agedEnd(s.segments, d.age)
+	s.mayKeep = !r.Rules().NoKeptFiles && r.store.MayKeep()
+	hasKept := !r.files.Kept.List().IsEmpty()
+	switch removal := r.store.LastRemoval(); {
+	case !seeksDead:
+	case hasKept, s.start > 0 && r.lacksRoom(): // there may be nothing left to remove
+		s.reach = math.MaxInt64
+	case removal > s.start:
+		s.reach = removal + r.files.Log.SegmentSize()
+	}
+	s.reach = max(s.reach, r.store.Agreed())
+	mayFindMore := seeksDead && (hasKept || d.byTopic && r.Rules().TopicAge != nil)
+	if d.excess <= 0 && max(s.aged, s.reach) <= s.start && !mayFindMore {
+		return nil, nil
+	}
+	return s, s.findServed()
+}
+
+// findServed lists the queues that have messages for consumers.
+func (s *survey) findServed() error {
+	unread := s.store.Unconsumed()
+	for q := range s.files.Queues.All() {
+		in := served{Span: s.store.Served(q), queue: q, unread: removals.Unread{Offset: math.MaxInt64}}
+		u, isRead := unread[q]
+		if isRead && strings.HasPrefix(q.Topic(), names.RetryPrefix) { // a retry is dead once its group has read it
+			in.From = max(in.From, u.Offset)
+		}
+		if in.From >= in.To {
+			continue
+		}
+		if isRead && s.Rules().KeepUnconsumed && !s.force {
+			in.unread = u
+		}
+		if err := s.findYoung(&in); err != nil {
+			return err
+		}
+		s.served = append(s.served, in)
+	}
+	if s.young > 0 {
+		s.reach = max(s.reach, s.young+s.files.Log.SegmentSize())
+	}
+	return nil
+}
+
+// findYoung applies the ages that go by single messages. Trims apply that of a topic too, but they stop at an open job.
+func (s *survey) findYoung(in *served) error {
+	rd := s.engine.Reader
+	in.young = in.From
+	pass := func(age time.Duration, to int64) (err error) {
+		search, at := ages.Younger(age.Milliseconds(), s.store.Now()), in.young
+		if age > 0 && at < to { // mostly the first message is young
+			at, err = search.First(rd.Times(in.queue, search.Clock), in.young, in.young+1)
+		}
+		if err == nil && at > in.young {
+			in.young, err = search.First(rd.Times(in.queue, search.Clock), in.young, to)
+		}
+		return err
+	}
+	k, _ := rd.KeptOf(in.queue)
+	err := pass(s.age, min(k.End(), in.To))
+	if ageOf := s.Rules().TopicAge; err == nil && s.byTopic && ageOf != nil {
+		err = pass(ageOf(in.queue.Topic()), in.To)
+	}
+	if last := min(in.young, in.unread.Offset) - 1; err == nil && last >= in.From {
+		u, failure := rd.Unit(in.queue, last)
+		if failure != nil || !u.Valid() || u.IsFiller() {
+			u.PhysicalOffset = rd.Dispatched()
+		}
+		s.young = max(s.young, u.PhysicalOffset+1)
+	}
+	return err
+}
+
+// ask lets the holders name what they need before a physical offset, unless they have.
+func (s *survey) ask(ctx context.Context, d service.Deletion) error {
+	if d.Before <= s.namedTo {
+		return nil
+	}
+	s.live, s.namedTo = service.Live{}, d.Before
+	for _, h := range s.engine.Holders {
+		if err := h.Name(ctx, d, &s.live); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// liveSet is what stays if a limit takes the messages before some physical offset.
+type liveSet struct {
+	queues map[names.Queue]kept.Live
+	byName map[names.Queue]*consumequeue.Queue
+	// unreadAt is the physical offset of the oldest message that only a group keeps, and unreadBy its topic@group.
+	unreadAt int64
+	unreadBy string
+}
+
+// liveBefore returns at least what is live before the physical offset end, if a limit takes what lies before cutoff.
+func (s *survey) liveBefore(end, cutoff int64) (*liveSet, error) {
+	set := &liveSet{queues: map[names.Queue]kept.Live{}, byName: map[names.Queue]*consumequeue.Queue{}, unreadAt: math.MaxInt64}
+	for i := range s.served {
+		in := &s.served[i]
+		if takesAll := end <= max(cutoff, s.aged); takesAll && in.unread.Offset >= in.To {
+			continue
+		}
+		from, err := s.firstLive(in, cutoff, set)
+		if err != nil {
+			return nil, err
+		}
+		set.add(in.queue, kept.Span{From: from, To: in.To}, true)
+	}
+	for q, needs := range s.live.Needs {
+		for _, n := range needs {
+			set.add(q, n.Span, n.Served)
+		}
+	}
+	for name, live := range set.queues {
+		if k, ok := s.engine.Reader.KeptOf(set.byName[name]); ok && live.First < k.End() {
+			live.First = max(live.First, k.First) // what consumers have lost does not return
+		}
+		set.queues[name] = kept.Live{First: live.First, Spans: kept.Merge(live.Spans)}
+	}
+	return set, nil
+}
+
+// firstLive returns the queue offset from which a queue's messages stay.
+func (s *survey) firstLive(in *served, cutoff int64, set *liveSet) (int64, error) {
+	byAge, err1 := s.offsetAt(in.queue, s.aged)
+	bySize, err2 := s.offsetAt(in.queue, cutoff)
+	byAge = max(byAge, in.young)
+	from := max(in.From, min(byAge, in.unread.Offset), bySize)
+	if s.Rules().RefuseWhenFull {
+		from = max(in.From, min(from, in.unread.Offset))
+	}
+	if from < min(max(byAge, bySize), in.To) {
+		_, u, _ := s.engine.Reader.NextUnit(in.queue, from, in.To) // after a failure it may be the oldest
+		if u.PhysicalOffset < set.unreadAt {
+			set.unreadAt, set.unreadBy = u.PhysicalOffset, in.queue.Topic()+"@"+in.unread.Group
+		}
+	}
+	return from, cmp.Or(err1, err2)
+}
+
+// offsetAt is reader.Reader.MinFor, but reads nothing for the physical offset 0.
+func (s *survey) offsetAt(q *consumequeue.Queue, physical int64) (int64, error) {
+	if physical == 0 {
+		return 0, nil
+	}
+	return s.engine.Reader.MinFor(q, physical)
+}
+
+func (set *liveSet) add(q *consumequeue.Queue, span kept.Span, served bool) {
+	name := reader.NameOf(q)
+	live, known := set.queues[name]
+	if !known {
+		live.First, set.byName[name] = math.MaxInt64, q
+	}
+	if served && span.From < span.To {
+		live.First = min(live.First, span.From)
+	}
+	live.Spans = append(live.Spans, span)
+	set.queues[name] = live
+}
+
+// sortedQueues returns the queues in the order of a kept file.
+func (set *liveSet) sortedQueues() []names.Queue {
+	return slices.SortedFunc(maps.Keys(set.queues), names.Queue.Compare)
+}
+
+// pending counts what the holders need between two physical offsets.
+func (s *survey) pending(from, to int64) (n service.Counts) {
+	if from >= to {
+		return n
+	}
+	for q, needs := range s.live.Needs {
+		first, _ := s.engine.Reader.MinFor(q, from) // the pass reports an unreadable queue
+		end, _ := s.engine.Reader.MinFor(q, to)
+		for _, need := range needs {
+			n.Add(need.Each, max(0, min(need.To, end)-max(need.From, first)))
+		}
+	}
+	for _, pin := range s.live.Pins {
+		if from <= pin.Physical && pin.Physical < to {
+			n.Add(pin.Counts, 1)
+		}
+	}
+	return n
+}

@@ -1,0 +1,305 @@
+package retention
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"syscall"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// This file carries a plan out.
+
+// deletion describes a pass to the holders.
+func (s *survey) deletion(run *expiry, before int64) service.Deletion {
+	return service.Deletion{Before: before, MaxAge: run.maxAge, Urgency: s.urgency(s.aged > 0 && before <= max(s.aged, s.start)), Tight: s.isFull()}
+}
+
+// pass plans one pass and carries it out, unless the run is dry.
+func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
+	d := run.demand()
+	if r.Rules().KeepUnconsumed && !run.dry && (d.age > 0 || d.excess > 0) {
+		r.store.PublishOffsets(ctx)
+	}
+	s, err := r.newSurvey(d, run.seeksDead || d.excess > 0)
+	if s == nil || err != nil {
+		return err
+	}
+	p, wanted, err := s.choose(ctx, run)
+	if err != nil {
+		return err
+	}
+	defer func() { p.explain(run, wanted) }()
+	if run.dry {
+		return p.preview(run)
+	}
+	if len(p.goes)+len(p.rewrites) == 0 && !p.changesList() {
+		return nil
+	}
+	for _, h := range r.engine.Holders {
+		defer h.BeginPass(ctx, s.deletion(run, max(p.cutoff, s.aged, s.young)))()
+	}
+	s.namedTo = -1
+	fenced, err := s.plan(ctx, run, p.cutoff)
+	if err != nil {
+		return err
+	}
+	p = fenced
+	defer p.logUnconsumed()()
+	return p.carryOut(ctx, run)
+}
+
+// changesList reports whether the list must be replaced although no segment goes.
+func (p *plan) changesList() bool {
+	old := p.files.Kept.List()
+	return len(p.list.Files) < len(old.Files) || len(p.taken()) > 0 || !old.IsEmpty() && old.Boundary != p.start
+}
+
+// taken returns the kept messages that consumers lose with the plan's list.
+func (p *plan) taken() map[*consumequeue.Queue]kept.Span {
+	spans := map[*consumequeue.Queue]kept.Span{}
+	for name, old := range p.files.Kept.List().Queues {
+		q, first := p.files.Queues.Lookup(name.Topic, name.ID), int64(math.MaxInt64)
+		if now, stays := p.list.Queues[name]; stays {
+			first = now.First
+		}
+		inLog, _ := p.store.InLog(q)
+		if span := (kept.Span{From: max(inLog, old.First), To: min(first, old.End())}); q != nil && span.From < span.To {
+			spans[q] = span
+		}
+	}
+	return spans
+}
+
+func (p *plan) carryOut(ctx context.Context, run *expiry) error {
+	if err := p.syncDerived(ctx); err != nil {
+		return err
+	}
+	if p.changesList() { // first, because it may free whole files
+		if err := p.commit(ctx, run, p.list); err != nil {
+			return err
+		}
+	}
+	err := p.deleteSegments(ctx, run)
+	for _, files := range p.rewrites {
+		// The segments may have gone into the last of them.
+		files = slices.DeleteFunc(files, func(f kept.File) bool { return !slices.Contains(p.list.Files, f) })
+		if len(files) == 0 || ctx.Err() != nil {
+			continue
+		}
+		list, failure := p.newCopier(0).write(ctx, files)
+		if failure == nil {
+			failure = p.commit(ctx, run, list)
+		}
+		err = errors.Join(err, failure)
+	}
+	return err
+}
+
+// deleteSegments goes step by step, as far as the holders and the run allow.
+func (p *plan) deleteSegments(ctx context.Context, run *expiry) error {
+	for done := 0; done < len(p.goes); {
+		n, stopped := p.stepFrom(run, done)
+		if n == 0 {
+			return stopped
+		}
+		step := p.goes[done : done+n]
+		d, err := p.keepLive(ctx, run, p.deletion(run, p.endOf(step[n-1])))
+		for _, f := range step {
+			if err != nil || p.endOf(f) > d.Before {
+				return err
+			}
+			own := p.deletion(run, p.endOf(f))
+			own.Later, own.Loses = done > 0, d.Loses
+			lost := service.Counts{}
+			if d.Loses {
+				lost = p.pending(f.Start, own.Before)
+			}
+			var gone bool
+			if gone, err = p.deleteSegment(ctx, run, f, own); !gone {
+				return err
+			}
+			run.Dropped.Add(lost, 1)
+			done++
+		}
+		p.showProgress()
+		if err != nil || stopped != nil {
+			return errors.Join(err, stopped)
+		}
+	}
+	return nil
+}
+
+// stepFrom returns how many segments the next step takes, after some have gone. A full disk gets all the room that needs no copy first.
+func (p *plan) stepFrom(run *expiry, done int) (n int, _ error) {
+	weight := int64(0)
+	for i, f := range p.goes[done:] {
+		live := p.weights[done+i]
+		isFull := weight+live > p.files.Log.SegmentSize() || p.isFull() && weight+live > 0
+		if n > 0 && isFull || !run.mayDelete(n+1) {
+			break
+		}
+		if stays, err := p.keeps(run, p.deletion(run, p.endOf(f))); stays {
+			return n, err
+		}
+		n, weight = n+1, weight+live
+	}
+	return n, nil
+}
+
+// keepLive copies the live records before d.Before, and commits the list. It returns how far the log may go, which can be less.
+func (p *plan) keepLive(ctx context.Context, run *expiry, d service.Deletion) (service.Deletion, error) {
+	c, list := p.newCopier(d.Before), p.list
+	oldest, err := c.oldest()
+	d.Loses = d.Urgency == service.Forced && p.isPinned(d.Before)
+	switch {
+	case err != nil, oldest >= d.Before:
+	case p.mayKeep:
+		var last []kept.File
+		if n := len(list.Files); n > 0 && p.isSmall(list.Files[n-1]) && !p.isFull() {
+			last = list.Files[n-1:]
+		}
+		list, err = c.write(ctx, last)
+		if d.Urgency == service.Forced && errors.Is(err, syscall.ENOSPC) {
+			list, err, d.Loses = p.list, nil, true
+		}
+	case d.Urgency == service.Forced:
+		d.Loses = true
+	default: // the plan has met a damaged unit
+		d.Before = oldest - oldest%p.files.Log.SegmentSize()
+	}
+	if err != nil || list.IsEmpty() && p.files.Kept.List().IsEmpty() {
+		return d, err
+	}
+	if d.Loses {
+		list = list.Unserved() // consumers must not read on across the gap
+	}
+	return d, p.commit(ctx, run, list.Upto(d.Before))
+}
+
+// commit replaces the list, and deletes the files that it has lost.
+func (p *plan) commit(ctx context.Context, run *expiry, list *kept.List) error {
+	p.list = list
+	taken := p.taken()
+	stored := p.store.CountMissed(ctx, taken)
+	err := p.engine.Reserve.Do(reserve.State, func() error { return p.files.Kept.Commit(list) })
+	if err == nil {
+		stored()
+		for q, span := range taken {
+			run.Messages += p.store.Unarchived(q, span.From, span.To)
+		}
+		err = p.store.Agree(list.Boundary)
+	}
+	deleted, failure := p.files.Kept.Tidy()
+	for _, f := range deleted {
+		p.recordDeleted(run, []string{layout.CommitLog + "/" + f.Name()}, f.Size())
+	}
+	p.engine.Reserve.Check() // before anything else takes the room
+	p.showProgress()
+	return errors.Join(err, failure)
+}
+
+// keeps asks the holders whether a segment must stay for a reason that is not counted.
+func (r *Retainer) keeps(run *expiry, d service.Deletion) (stays bool, _ error) {
+	if d.Urgency == service.Forced || d.Before <= r.store.Agreed() {
+		return false, nil
+	}
+	start, _ := r.files.Log.Bounds()
+	d.OverMaxDisk = r.overMark() > d.Before-r.files.Log.SegmentSize()-start
+	for _, h := range r.engine.Holders {
+		err := h.Keeps(d)
+		if reader, ok := errors.AsType[service.Wait](err); ok {
+			run.KeptFor, run.waits = string(reader), true
+			return true, nil
+		} else if err != nil {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// deleteSegment deletes the oldest segment, after a pause and after the holders have saved what must outlive it.
+func (r *Retainer) deleteSegment(ctx context.Context, run *expiry, f mappedfile.SegmentInfo, d service.Deletion) (gone bool, err error) {
+	pause := run.pause
+	if putsWait := r.Rules().Interval == 0 && r.tooLong() || r.overBudget(); putsWait || run.segments == 0 {
+		pause = 0
+	}
+	if err := r.pause(ctx, pause); err != nil {
+		return false, err
+	}
+	for _, h := range r.engine.Holders {
+		if err := r.engine.Reserve.Do(reserve.State, func() error { return h.Secure(ctx, d) }); err != nil {
+			return false, err
+		}
+	}
+	if !d.Agreed {
+		if err := r.store.Agree(d.Before); err != nil {
+			return false, err
+		}
+	}
+	var names []string
+	drop := func() (err error) {
+		names, err = r.files.Log.DeleteBefore(d.Before)
+		return err
+	}
+	for _, h := range r.engine.Holders {
+		inner := drop
+		drop = func() error { return h.Outlive(d, inner) }
+	}
+	err = drop()
+	r.engine.Reserve.Check() // before anything else takes the room
+	r.recordDeleted(run, names, f.Length)
+	run.segments += len(names)
+	return len(names) > 0, err
+}
+
+// explain records what has kept the segments before a physical offset, which were due.
+func (p *plan) explain(run *expiry, wanted int64) {
+	start, _ := p.files.Log.Bounds()
+	if run.dry {
+		start = run.LogStart
+	}
+	run.Kept, run.keptForGroup = service.Counts{}, false
+	if !run.mayDelete(1) || run.waits {
+		return
+	}
+	if isRelieved := p.excess > 0 && !run.dry && run.demand().excess <= 0; isRelieved {
+		wanted = p.aged
+	} else if p.excess > 0 && !run.asked { // the kept files count against the limit too
+		start, wanted = 0, max(wanted, start+p.files.Log.SegmentSize())
+	}
+	run.Kept = p.pending(start, wanted)
+	if p.unreadAt < wanted && start < wanted {
+		run.KeptFor, run.keptForGroup = p.unreadBy, true
+	}
+}
+
+// logUnconsumed precedes a pass. Its result follows it, and logs an error if a limit has taken what KeepUnconsumed keeps.
+func (p *plan) logUnconsumed() func() {
+	var consumers []string
+	if rules := p.Rules(); rules.KeepUnconsumed && (p.force || p.cutoff > 0 && !rules.RefuseWhenFull) {
+		consumers = p.store.Laggards(min(max(p.cutoff, p.aged), p.boundary()))
+	}
+	old := p.files.Kept.List()
+	return func() {
+		start, _ := p.files.Log.Bounds()
+		if len(consumers) > 0 && (start > p.start || p.files.Kept.List() != old) {
+			p.logger.Error("unconsumed messages deleted to stay within the limits", "consumer", consumers[0])
+		}
+	}
+}
+
+// boundary returns the physical offset at which the log starts after the whole plan.
+func (p *plan) boundary() int64 {
+	if len(p.goes) == 0 {
+		return p.start
+	}
+	return p.endOf(p.goes[len(p.goes)-1])
+}
