@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -51,7 +52,10 @@ func FuzzReadFile(f *testing.F) {
 		requireRightOrDamaged(t, want, askAll(s))
 		_, err := s.Seek(audit, 400)
 		require.NoError(t, err)
-		require.Positive(t, s.Weigh(list.Queues[audit].Runs[0]))
+		first := list.Queues[audit].Runs[0].From
+		narrow, err := s.Narrow(map[names.Queue]kept.Live{audit: {Spans: []kept.Span{{From: first, To: first + 1}}}}, list.Boundary)
+		require.NoError(t, err)
+		require.Positive(t, narrow.Files[0].Dead)
 		require.Equal(t, bytes.HasPrefix(b, file), verify(list.Files[0], b) == nil)
 	})
 }

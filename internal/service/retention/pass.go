@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -38,6 +39,7 @@ func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 	}
 	defer func() { p.explain(run, wanted) }()
 	if run.dry {
+		defer p.noteOvertaken(run)()
 		return p.preview(run)
 	}
 	if len(p.goes)+len(p.rewrites) == 0 && !p.changesList() {
@@ -52,7 +54,7 @@ func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 		return err
 	}
 	p = fenced
-	defer p.logUnconsumed()()
+	defer p.noteOvertaken(run)()
 	return p.carryOut(ctx, run)
 }
 
@@ -281,20 +283,30 @@ func (p *plan) explain(run *expiry, wanted int64) {
 	}
 }
 
-// logUnconsumed precedes a pass. Its result follows it, and logs an error if a limit has taken what KeepUnconsumed keeps.
-func (p *plan) logUnconsumed() func() {
+// noteOvertaken precedes a pass. Its result follows it, and records if a limit has taken what KeepUnconsumed keeps.
+func (p *plan) noteOvertaken(run *expiry) func() {
 	var consumers []string
 	if rules := p.Rules(); rules.KeepUnconsumed && (p.force || p.cutoff > 0 && !rules.RefuseWhenFull) {
-		consumers = p.store.Laggards(min(max(p.cutoff, p.aged), p.boundary()))
+		taken := p.cutoff
+		if p.force {
+			taken = max(taken, p.aged)
+		}
+		consumers = p.store.Laggards(min(taken, p.boundary()))
 	}
-	old := p.files.Kept.List()
+	files := len(run.Files)
 	return func() {
-		start, _ := p.files.Log.Bounds()
-		if len(consumers) > 0 && (start > p.start || p.files.Kept.List() != old) {
+		if len(consumers) == 0 || len(run.Files) == files {
+			return
+		}
+		p.overtaken.Store(&consumers[0])
+		if !run.dry {
 			p.logger.Error("unconsumed messages deleted to stay within the limits", "consumer", consumers[0])
 		}
 	}
 }
+
+// Overtaken returns the topic@group whose unconsumed messages a limit has last taken despite KeepUnconsumed, even in a dry run, or "".
+func (r *Retainer) Overtaken() string { return *cmp.Or(r.overtaken.Load(), new("")) }
 
 // boundary returns the physical offset at which the log starts after the whole plan.
 func (p *plan) boundary() int64 {

@@ -122,6 +122,7 @@ type Retainer struct {
 	blocked atomic.Pointer[obstacle] // what has ended the last deletion, or nil
 	gauge   gauge
 
+	overtaken  atomic.Pointer[string]
 	unfinished atomic.Bool // the last run has met a file in use
 
 	limiting sync.Mutex // held while the rules or the limits of Size change

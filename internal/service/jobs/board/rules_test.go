@@ -4,8 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
 func threeAttempts() int { return 3 }

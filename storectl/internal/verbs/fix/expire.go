@@ -110,12 +110,8 @@ func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.
 	if err != nil {
 		return done, err
 	}
-	unread, consumer := int64(0), ""
-	parts := (*assembly.Store)(s)
-	if s.Retention().KeepUnconsumed {
-		unread, consumer = parts.Removals().FirstUnconsumed()
-	}
-	if done, err = s.Expire(ctx, o); consumer != "" && unread < done.LogStart {
+	done, err = s.Expire(ctx, o)
+	if consumer := (*assembly.Store)(s).Retention().Overtaken(); consumer != "" {
 		a.Remark("despite KeepUnconsumed, this deletion includes messages that " + consumer + " has not consumed")
 	}
 	report := s.Report()
