@@ -21,7 +21,7 @@ type Point struct {
 	// With Until, the default is the history that was live then.
 	History string
 	// Since starts the log with the segment of that time. Default: where the store's log then started. An earlier time brings
-	// back expired messages. A later one leaves out all that the older segments hold, also timers and values.
+	// back expired messages. A later one leaves out all that the older segments and the kept files hold, also timers and values.
 	Since time.Time
 	// Until ends the log before the first record with a later store time.
 	Until time.Time

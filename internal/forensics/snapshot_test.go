@@ -32,8 +32,9 @@ func (f *memFile) ReadAt(b []byte, off int64) (int, error) {
 func (f *memFile) WriteAt(b []byte, off int64) (int, error) { return copy(f.b[off:], b), nil }
 func (f *memFile) Close() error                             { return nil }
 
-func (m *memTarget) Share(name string) error { m.shared = append(m.shared, name); return nil }
-func (m *memTarget) Mkdir(string) error      { return nil }
+func (m *memTarget) Share(name string) error  { m.shared = append(m.shared, name); return nil }
+func (m *memTarget) Mkdir(string) error       { return nil }
+func (m *memTarget) Remove(name string) error { delete(m.files, name); return nil }
 func (m *memTarget) Create(name string, size int64) (snapshot.TargetFile, error) {
 	if m.files == nil {
 		m.files = make(map[string]*memFile)

@@ -91,18 +91,18 @@ func (r *restorer) fetchAll(ctx context.Context, end int64) error {
 		done += p.To - p.From
 		r.Progress("fetch", done, total)
 	}
+	if err := r.fillStart(); err != nil {
+		return err
+	}
+	if err := r.trimLog(end); err != nil { // that includes the kept files of an earlier run
+		return err
+	}
 	for _, f := range r.state.Files {
 		if err := r.fetchFile(ctx, f); err != nil {
 			return fmt.Errorf("%s: %w", f.Name, err)
 		}
 		done += f.Size
 		r.Progress("fetch", done, total)
-	}
-	if err := r.fillStart(); err != nil {
-		return err
-	}
-	if err := r.trimLog(end); err != nil {
-		return err
 	}
 	return safefile.Replace(r.to, layout.Abort, nil, filePerm)
 }

@@ -65,7 +65,7 @@ var errLacks = errors.New("the backup lacks")
 
 func newPlan(ctx context.Context, h *history.History, at Point) (*plan, error) {
 	p := &plan{Point: at, h: h, until: at.untilMillis()}
-	for _, step := range []func(context.Context) error{p.findEnd, p.checkEnd, p.keepBatchWhole, p.findState, p.findStart, p.checkLocked} {
+	for _, step := range []func(context.Context) error{p.findEnd, p.checkEnd, p.keepBatchWhole, p.findState, p.findStart, p.fitKept, p.checkLocked} {
 		if err := step(ctx); err != nil {
 			return nil, explain(ctx, h, err)
 		}

@@ -16,7 +16,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 )
 
-// FS shows a point as a store that has crashed and has no queues. Its files fetch with ctx, and keep one pack in memory.
+// FS shows a point as a store that has crashed and has no queues. Its files fetch with ctx, and keep one pack and about
+// one kept file in memory.
 func FS(ctx context.Context, l *history.Listing, at Point) (fs.FS, error) {
 	h, err := choose(ctx, l, at)
 	if err != nil {
@@ -62,10 +63,17 @@ type node struct {
 
 func newView(ctx context.Context, h *history.History, s *saved.State, start, end int64) view {
 	v := view{".": {info: fileinfo.Folder("."), children: map[string]*node{}}}
+	cache := &keptParts{parts: map[keptPart][]byte{}}
 	for _, f := range s.Files {
-		if f.Folder {
+		switch {
+		case f.Folder:
 			v.folder(f.Name)
-		} else {
+		case f.Name == layout.KeptList: // each lookup opens it
+			list := f.Reader(h.Fetch(ctx))
+			v.file(f.Name, f.Size, func() io.ReaderAt { return list })
+		case f.IsKept():
+			v.file(f.Name, f.Size, func() io.ReaderAt { return f.Reader(cache.fetcher(f.Name, h.Fetch(ctx))) })
+		default:
 			v.file(f.Name, f.Size, func() io.ReaderAt { return f.Reader(h.Fetch(ctx)) })
 		}
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-const version = 1
+// Only a state with kept files has the newer version. v0.5.0 would take it for damaged, and advise an earlier state.
+const plainVersion, keptVersion = 1, 2
 
 // The limits of a state.
 const (
@@ -33,6 +34,10 @@ const (
 //
 // v0.4.0 reads only the digest of that text, so the writer needs no new version.
 func (s *State) Encode() []byte {
+	version := int64(plainVersion)
+	if s.HasKept() {
+		version = keptVersion
+	}
 	b := appendNumbers(nil, version, s.LogStart, s.LogEnd, s.SegmentSize)
 	b = appendText(b, string(s.Digest[:])+s.Writer.encode(maxName-len(s.Digest)))
 	b = appendNumbers(appendText(b, s.Previous), numberOf(s.Rewound))
@@ -66,7 +71,7 @@ func appendText(b []byte, text string) []byte {
 // Decode parses an unsealed state. The result aliases b. An error is a [*mappedfile.CorruptError], or matches pack.ErrVersion.
 func Decode(b []byte) (*State, error) {
 	d, s := &decoder{b: b}, new(State)
-	if v := d.number("the version", 1, maxOffset); v > version {
+	if v := d.number("the version", 1, maxOffset); v > keptVersion {
 		return nil, fmt.Errorf("%w: the state has version %d; use a newer release", pack.ErrVersion, v)
 	}
 	s.LogStart = d.number("the start of the log", 0, maxOffset)

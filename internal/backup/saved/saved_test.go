@@ -33,14 +33,25 @@ func TestAStateOfVersion1KeepsItsBytes(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, sample(), s)
 	require.Equal(t, b, s.Encode())
-	b[0]++
+	b[0] = 3
 	_, err = saved.Decode(b)
 	require.ErrorIs(t, err, pack.ErrVersion)
+}
+
+func TestOnlyAStateWithKeptFilesHasVersion2(t *testing.T) {
+	s := sample()
+	s.Files = append([]saved.File{{Name: "commitlog/kept-00000007"}, {Name: "commitlog/kept.list"}}, s.Files...)
+	b := s.Encode()
+	require.EqualValues(t, 2, b[0])
+	decoded, err := saved.Decode(b)
+	require.NoError(t, err)
+	require.Equal(t, s, decoded)
 }
 
 func TestNoNameLeavesTheStoreOrReplacesItsLog(t *testing.T) {
 	for _, name := range []string{
 		"", ".", "..", "../x", "/x", "config/../../x", `config\..\..\x`, "config//x", "a\x00b",
+		"commitlog/kept.list.tmp", "commitlog/kept-1/x",
 		"commitlog/00000000000000000000", "consumequeue/T/0/x", "raft/member.json", "raft/other/x", "lock", "config/rocketstoreBackups.txt",
 	} {
 		_, err := saved.Decode((&saved.State{SegmentSize: 4096, Files: []saved.File{{Name: name}}}).Encode())

@@ -8,9 +8,11 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"slices"
 	"sort"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -57,6 +59,12 @@ func (s *State) Objects() iter.Seq[string] {
 		}
 	}
 }
+
+// HasKept reports whether the state has kept files.
+func (s *State) HasKept() bool { return slices.ContainsFunc(s.Files, File.IsKept) }
+
+// IsKept reports whether the file is a kept file or their list.
+func (f File) IsKept() bool { return layout.IsKept(f.Name) }
 
 // Fetch returns the unsealed content of an object.
 type Fetch func(object string) ([]byte, error)

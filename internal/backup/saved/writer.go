@@ -2,9 +2,11 @@ package saved
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"hash"
+	"io"
 	"maps"
 	"path"
 	"regexp"
@@ -12,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
@@ -42,6 +45,32 @@ func NewWriter(earlier *Writer, store func(content []byte) (object string, err e
 	return w
 }
 
+// KeptOf returns an earlier writer that has the kept files of a stored state. A new uploader then need not read them again.
+func KeptOf(s *State, fetch Fetch) (*Writer, error) {
+	w, files := NewWriter(nil, nil), map[string]File{}
+	for _, f := range s.Files {
+		files[f.Name] = f
+	}
+	stored, ok := files[layout.KeptList]
+	if !ok {
+		return w, nil
+	}
+	content, err := io.ReadAll(io.NewSectionReader(stored.Reader(fetch), 0, min(stored.Size, layout.Limit(stored.Name))))
+	if err != nil {
+		return nil, err
+	}
+	list, err := kept.DecodeList(content)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range list.Files {
+		if files[f.Name()].Size == f.Size() {
+			w.files[f.Name()] = entry{File: files[f.Name()], version: snapshot.KeptVersion(f)}
+		}
+	}
+	return w, nil
+}
+
 // Share implements snapshot.Target.
 func (w *Writer) Share(string) error { return errors.ErrUnsupported }
 
@@ -51,6 +80,12 @@ func (w *Writer) Open(string) (snapshot.TargetFile, error) { return nil, errors.
 // Mkdir implements snapshot.Target.
 func (w *Writer) Mkdir(name string) error {
 	w.files[name] = entry{Name: name, Folder: true}
+	return nil
+}
+
+// Remove implements snapshot.Target.
+func (w *Writer) Remove(name string) error {
+	delete(w.files, name)
 	return nil
 }
 
@@ -100,6 +135,9 @@ func (w *Writer) KeepArchives() {
 func (w *Writer) Digest(name string) string {
 	if backup, ok := w.files[name+layout.Backup]; ok && w.files[name].Size == 0 {
 		return backup.digest
+	}
+	if e := w.files[name]; e.IsKept() { // [KeptOf] knows only the version
+		return cmp.Or(e.version, e.digest)
 	}
 	return w.files[name].digest
 }
@@ -157,7 +195,8 @@ func (f *openFile) endPart() (err error) {
 		return nil
 	}
 	p := Part{At: f.at, Length: int64(len(data))}
-	if len(data) <= maxInline && !snapshot.InArchives(f.Name) { // each state would repeat the many files of the archives
+	isOneOfMany := snapshot.InArchives(f.Name) || strings.HasPrefix(f.Name, layout.KeptPrefix) // each state would repeat them
+	if len(data) <= maxInline && !isOneOfMany {
 		p.Data = bytes.Clone(data)
 	} else {
 		p.Object, err = f.writer.store(data)

@@ -1,8 +1,8 @@
 // Package upload copies a store to a bucket, in rounds.
 //
-// The bucket holds packs, which are parts of the log, and states, which are the settings and consumer offsets of one moment.
-// A full pack ends at the same place for every uploader. Tail packs hold the log after the last full pack, until a larger pack
-// replaces them.
+// The bucket holds packs, which are parts of the log, and states, which are the settings, consumer offsets and kept files of one
+// moment. A full pack ends at the same place for every uploader. Tail packs hold the log after the last full pack, until a larger
+// pack replaces them.
 //
 // # The order of a round
 //

@@ -36,7 +36,7 @@ type stateCopy struct {
 	rewound  bool         // as in the state of lastName
 	member   bool         // of a group, whose log never goes back
 
-	// The last successful read.
+	// The last successful read. Before the first, expired is nil, and files has at most the kept files of the newest state.
 	files    *saved.Writer
 	logStart int64
 	expired  *ends.Table
@@ -63,6 +63,7 @@ func resumeState(ctx context.Context, o *Options, l *history.Listing) (*stateCop
 	c.parts.adopt(l.Files, last)
 	if object.KeyID == o.Keys.ID() && listsAll(l, objectsOf(last)) {
 		c.last = last
+		c.files, _ = saved.KeptOf(last, l.Fetch(ctx)) // after a failure, the first read takes them from the store
 	}
 	return c, nil
 }
@@ -95,11 +96,11 @@ func listsAll(l *history.Listing, names map[string]bool) bool {
 // queues, only when the log has lost a segment or the topics have changed.
 func (c *stateCopy) read(ctx context.Context, view *snapshot.View, marker ownfile.Marker) error {
 	c.parts.time = max(time.Now().UnixMilli(), c.lastName.Time+1) // states are ordered by their times
-	files, start, err := c.copyFiles(ctx, view, false)
+	files, start, err := c.copyFiles(ctx, view, c.files, false)
 	c.member, _ = safefile.Exists(view.FS(), layout.MemberIdentity)
 	expired := c.expired
 	if err == nil && c.needsArchives(files, start) {
-		if files, start, err = c.copyFiles(ctx, view, true); err == nil {
+		if files, start, err = c.copyFiles(ctx, view, files, true); err == nil {
 			expired, err = view.Expired(ctx, start)
 		}
 	}
@@ -125,11 +126,11 @@ func (c *stateCopy) read(ctx context.Context, view *snapshot.View, marker ownfil
 
 // needsArchives reports whether this is the first read, or the log's start or the topics have changed since the last one.
 func (c *stateCopy) needsArchives(files *saved.Writer, logStart int64) bool {
-	return c.files == nil || logStart != c.logStart || files.Digest(layout.Topics) != c.files.Digest(layout.Topics)
+	return c.expired == nil || logStart != c.logStart || files.Digest(layout.Topics) != c.files.Digest(layout.Topics)
 }
 
-func (c *stateCopy) copyFiles(ctx context.Context, view *snapshot.View, archives bool) (*saved.Writer, int64, error) {
-	files := saved.NewWriter(c.files, func(content []byte) (string, error) { return c.parts.add(ctx, content) })
+func (c *stateCopy) copyFiles(ctx context.Context, view *snapshot.View, earlier *saved.Writer, archives bool) (*saved.Writer, int64, error) {
+	files := saved.NewWriter(earlier, func(content []byte) (string, error) { return c.parts.add(ctx, content) })
 	if archives {
 		c.noTiered = nil
 	} else {

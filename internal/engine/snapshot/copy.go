@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
@@ -54,6 +55,7 @@ type copier struct {
 
 	scope        scope
 	logStart     int64
+	kept         map[string]kept.File // what copyKept has given to the target, by name
 	tiered       tieredCopy
 	timersCopied bool
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
@@ -144,6 +145,12 @@ func (s *Dir) Open(name string) (TargetFile, error) {
 func (s *Dir) Mkdir(name string) error {
 	s.want(s.File(name))
 	return os.MkdirAll(s.File(name), 0o750)
+}
+
+// Remove implements [Target].
+func (s *Dir) Remove(name string) error {
+	s.unsynced = slices.DeleteFunc(s.unsynced, func(p string) bool { return p == s.File(name) })
+	return os.RemoveAll(s.File(name))
 }
 
 // Sync makes the content of the copies so far durable.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
@@ -29,15 +30,21 @@ type heldLog struct {
 	saved    map[string]*File // the files that outlive the log
 }
 
-// hold fixes the start of the log, then opens the files that retention saves and the archives, and then lists the newer segments.
-func (h *heldLog) hold(running bool, holdArchives func() error) (err error) {
-	if h.segments, err = h.from.Log(); err != nil || !running {
+// hold fixes the start of the log, and copies the kept files. It then opens the files that retention saves and the archives, and
+// lists the newer segments. The saved files follow the kept ones, because a pass relies on the offsets that are saved before it.
+func (h *heldLog) hold(running bool, copyKept, holdArchives func() error) (err error) {
+	if h.segments, err = h.from.Log(); err != nil {
 		return err
+	} else if !running {
+		return copyKept()
 	}
 	for err = h.open(maxHeld); errors.Is(err, errOvertaken); err = h.open(maxHeld) {
 		h.drop(len(h.files) + 1)
 	}
 	if err != nil {
+		return err
+	}
+	if err := copyKept(); err != nil {
 		return err
 	}
 	if err := h.openSaved(); err != nil {
@@ -51,11 +58,11 @@ func (h *heldLog) hold(running bool, holdArchives func() error) (err error) {
 		return err
 	}
 	// The new list must continue the open segments.
-	kept := slices.IndexFunc(h.segments[:len(h.files)], func(s Segment) bool { return s.File == now[0].File })
-	if kept < 0 {
+	first := slices.IndexFunc(h.segments[:len(h.files)], func(s Segment) bool { return s.File == now[0].File })
+	if first < 0 {
 		return errOvertaken
 	}
-	for len(h.files) > kept+1 && h.files[len(h.files)-1].isZero() { // a prepared segment may be removed and made again
+	for len(h.files) > first+1 && h.files[len(h.files)-1].isZero() { // a prepared segment may be removed and made again
 		h.files[len(h.files)-1].Close()
 		h.files = h.files[:len(h.files)-1]
 	}
@@ -123,6 +130,7 @@ func (h *heldLog) close() {
 func (s *copier) copyLog(ctx context.Context) error {
 	h := &heldLog{from: s.from, saved: make(map[string]*File)}
 	defer h.close()
+	s.kept = map[string]kept.File{}
 	var compaction heldCompaction
 	defer compaction.close()
 	holdArchives := func() error {
@@ -136,7 +144,7 @@ func (s *copier) copyLog(ctx context.Context) error {
 		for attempt := 0; attempt < 100 && errors.Is(err, errOvertaken) && !compaction.begun; attempt++ {
 			h.close()
 			compaction.close()
-			err = h.hold(!s.Clean, holdArchives)
+			err = h.hold(!s.Clean, func() error { return s.copyKept(ctx) }, holdArchives)
 		}
 		if err == nil && s.WithoutRounds != nil && inuse.Pins(s.from.FS()) { // a round could not replace the held files
 			err = s.copyQueues(ctx, &compaction)

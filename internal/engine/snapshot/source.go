@@ -87,6 +87,8 @@ type Target interface {
 	Open(name string) (TargetFile, error)
 	// Mkdir creates an empty folder.
 	Mkdir(name string) error
+	// Remove takes a file out of the snapshot, if that has it.
+	Remove(name string) error
 }
 
 // Keeper is a [Target] that keeps the copies of an interrupted snapshot. A version is an opaque text that

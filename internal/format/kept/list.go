@@ -80,6 +80,12 @@ func (l *List) FileAt(physical int64) (_ File, ok bool) {
 	return l.Files[i], true
 }
 
+// Has reports whether the list has a file of another list. A number may be used again, so the checksum must be equal too.
+func (l *List) Has(f File) bool {
+	own, ok := l.FileAt(f.From)
+	return ok && own.Number == f.Number && own.Sum == f.Sum && own.Size() == f.Size()
+}
+
 // Names reports whether a row of a file is live.
 func (l *List) Names(f File, row int64) bool {
 	rows := l.rows[f.Number]

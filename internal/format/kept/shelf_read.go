@@ -201,7 +201,7 @@ func (s *Shelf) weigh(run Run) int64 {
 func (s *Shelf) Absent() (all []error) {
 	for _, f := range s.List().Files {
 		err := s.read(func(r *session) error {
-			if now, _ := r.FileAt(f.From); now.Number != f.Number || now.Sum != f.Sum { // another process has replaced it
+			if !r.Has(f) { // another process has replaced it
 				return nil
 			}
 			content, err := r.contentOf(f)

@@ -94,6 +94,9 @@ func Of(name string) File {
 // InState reports whether the state of a continuous backup may hold a path.
 func InState(name string) bool {
 	top, _, _ := strings.Cut(name, "/")
+	if IsKept(name) { // unlike the rest of their folder
+		top = name
+	}
 	return (Of(name).Traits|Of(top).Traits)&(Unsent|Cache|Member|Transient) == 0
 }
 

@@ -21,8 +21,8 @@ func IsKept(name string) bool {
 // table lists the files. A folder stands for everything in it, unless it is Listed.
 var table = []File{
 	{Name: CommitLog, Owner: Both, Traits: Folder | AppendOnly | Offsets | Unsent},
-	{Name: KeptPrefix + "[0-9]*", Owner: Ours, Traits: Offsets | Unsent, What: "kept records"},
-	{Name: KeptList, Owner: Ours, Traits: Offsets | Unsent, Limit: 1 << 30, What: "list of the kept records"},
+	{Name: KeptPrefix + "[0-9]*", Owner: Ours, Traits: Offsets, What: "kept records"},
+	{Name: KeptList, Owner: Ours, Traits: Offsets, Limit: 1 << 30, What: "list of the kept records"},
 	{Name: KeptList + Partial, Owner: Ours, Traits: Transient},
 	{Name: Queues, Owner: Both, Traits: Folder | AppendOnly | Offsets | Units | Unsent},
 	{Name: Extensions, Since: v4, Traits: Folder | AppendOnly | Unsent},

@@ -1,0 +1,307 @@
+package restore_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
+	"github.com/rocketstore/rocketstore/internal/backup/restore"
+	"github.com/rocketstore/rocketstore/internal/backup/upload"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/tool/backups"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+// reopenWithBackup switches on the backup inside the store.
+func (s *site) reopenWithBackup() *site {
+	require.NoError(s.t, s.Close(s.ctx))
+	b := backups.New(s.bucket, nil)
+	s = open(s.t, s.dir, s.bucket, &rocketstore.Options{Backup: b})
+	s.backup = b
+	return s
+}
+
+func TestABackupThatIsSwitchedOnLateGetsTheKeptFiles(t *testing.T) {
+	for _, inside := range []bool{false, true} {
+		withSite(t, func(t *testing.T, s *site) {
+			s.keep("abc")
+			s.keep("de")
+			if inside {
+				s = s.reopenWithBackup()
+				require.NoError(t, s.backup.Flush(s.ctx))
+			} else {
+				s.upload()
+			}
+			require.Empty(t, s.problems())
+			restored := s.restore(backup.Point{})
+			require.Empty(t, restored.result.Warnings)
+			require.Equal(t, "abcde", restored.letters())
+			restored.keep("f")
+			require.Equal(t, "abcdef", restored.letters())
+		})
+	}
+}
+
+func TestAKeptFileIsReadAndStoredOnce(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		s.upload()
+		names := s.bucket.Names("")
+		require.Len(t, s.bucket.Names("file/"), 1)
+		s.upload()
+		require.Equal(t, names, s.bucket.Names(""), "an idle store needs no new state")
+
+		// An uploader that read the file again would store these bytes.
+		file := s.keptFiles()[0]
+		require.NoError(t, os.WriteFile(filepath.Join(s.dir, file.Name()), []byte(strings.Repeat("x", int(file.Size()))), 0o600))
+		s.put("d")
+		s.upload()
+		s = s.reopenWithBackup()
+		for _, letter := range "ef" {
+			s.put(string(letter))
+			require.NoError(t, s.backup.Flush(s.ctx))
+		}
+		require.Len(t, s.bucket.Names("file/"), 1)
+		require.Equal(t, "abcdef", s.restore(backup.Point{}).letters())
+	})
+}
+
+func TestAKeptFileWithTheNumberOfAnEarlierOneIsStored(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		s.upload()
+		earlier := s.keptFiles()[0]
+		s.trim(3)
+		require.NoError(t, s.churn())
+		require.Empty(t, s.keptFiles())
+		require.NoError(t, s.Close(s.ctx))
+		s = open(t, s.dir, s.bucket, nil)
+		s.keep("def")
+		require.Equal(t, earlier.Name(), s.keptFiles()[0].Name())
+		require.Equal(t, earlier.Size(), s.keptFiles()[0].Size())
+		s.upload()
+		require.Equal(t, "def", s.restore(backup.Point{}).letters())
+	})
+}
+
+func TestPruneKeepsTheKeptFilesOfEachMomentWithinTheAge(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s = s.reopenWithBackup()
+		var moments []time.Time
+		for n := range int64(8) {
+			time.Sleep(time.Minute)
+			require.NoError(t, s.turnOver(n))
+			time.Sleep(time.Minute) // the pass waits for the upload
+			moments = append(moments, time.Now())
+		}
+		files := len(s.bucket.Names("file/"))
+		s.prune(5*time.Minute, false)
+		require.Less(t, len(s.bucket.Names("file/")), files)
+		require.Empty(t, s.problems())
+		for n := int64(5); n < 8; n++ {
+			restored := s.restore(backup.Point{Until: moments[n]})
+			require.Len(t, restored.letters(), 5)
+			restored.requireTurned(n + 1)
+		}
+	})
+}
+
+func TestVerifyAndRestoreNoticeALostKeptFile(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		s.upload()
+		object := s.bucket.Names("file/")[0]
+		for _, broken := range []*site{s.damaged(object), s.without(object)} {
+			require.Contains(t, broken.problems(), object)
+			require.ErrorContains(t, broken.refusal(backup.Point{}), s.keptFiles()[0].Name())
+		}
+		s = s.without(object)
+		s.upload()
+		require.Equal(t, "abc", s.restore(backup.Point{}).letters())
+	})
+}
+
+func TestAKeptFileThatTheStoreHasLostIsReportedByTheRestore(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		require.NoError(t, os.Remove(filepath.Join(s.dir, s.keptFiles()[0].Name())))
+		s.upload()
+		res, err := s.backup.Restore(s.ctx, newPath(t), backup.Point{}, nil)
+		require.NoError(t, err)
+		require.Contains(t, strings.Join(res.Warnings, "\n"), "the file is missing")
+	})
+}
+
+func TestPassesBeforeEachRequestOfAnUploaderLoseNothing(t *testing.T) {
+	for step, reached := 1, true; reached; step++ {
+		withSite(t, func(t *testing.T, s *site) {
+			passes := int64(0)
+			turn := func() {
+				for range 3 {
+					require.NoError(t, s.turnOver(passes))
+					passes++
+				}
+			}
+			turn()
+			requests := 0
+			s.bucket.SetHook(func(context.Context, buckettest.Op, string) error {
+				if requests++; requests == step {
+					turn()
+				}
+				return nil
+			})
+			s.upload()
+			s.bucket.SetHook(nil)
+			reached = requests >= step
+			s.restore(backup.Point{}).requireTurned(3)
+			s.upload()
+			s.restore(backup.Point{}).requireTurned(passes)
+		})
+	}
+}
+
+// passUploaded makes a pass that leaves no gap in the backup, and returns a time after the next state.
+func (s *site) passUploaded() time.Time {
+	_, end := s.Bounds()
+	require.NoError(s.t, s.putJunk())
+	s.upload()
+	require.NoError(s.t, s.dropJunk())
+	start, _ := s.Bounds()
+	require.GreaterOrEqual(s.t, start, end)
+	return s.upload()
+}
+
+// owing keeps the timers and jobs a, b and c, and then ends all but each c. It returns moments before and after their end.
+func (s *site) owing() (allOpen, justEnded, afterPass time.Time) {
+	s.put("abc")
+	require.Equal(s.t, "abc", s.work("", time.Hour))
+	s.remind("a", time.Hour)
+	cancelled := s.remind("b", 3*time.Hour)
+	s.remind("c", 3*time.Hour)
+	allOpen = s.passUploaded()
+	time.Sleep(time.Hour + time.Minute)
+	require.NoError(s.t, s.CancelTimer(s.ctx, cancelled))
+	require.Len(s.t, s.work("ab", time.Hour), 3)
+	time.Sleep(time.Minute)
+	justEnded = s.upload()
+	return allOpen, justEnded, s.passUploaded()
+}
+
+func TestEachMomentHasItsKeptTimersAndJobsOnce(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		began := time.Now()
+		allOpen, justEnded, afterPass := s.owing()
+		time.Sleep(4 * time.Hour)
+		for _, since := range []time.Time{{}, began, allOpen.Add(-time.Second), justEnded} {
+			for _, until := range []time.Time{allOpen, justEnded, afterPass} {
+				if since.Equal(justEnded) && !until.Equal(afterPass) {
+					continue
+				}
+				timers, jobs := []string{"a", "c"}, []string{"c"}
+				if until.Equal(allOpen) {
+					timers, jobs = []string{"a", "b", "c"}, []string{"a", "b", "c"}
+				}
+				restored := s.restore(backup.Point{Since: since, Until: until})
+				for range 2 {
+					time.Sleep(time.Minute)
+					require.ElementsMatch(t, timers, restored.reminders(), "from %v to %v", since, until)
+					require.Equal(t, "abc", restored.letters())
+					require.ElementsMatch(t, jobs, strings.Split(restored.work("", time.Second), ""), "from %v to %v", since, until)
+					require.NoError(t, restored.churn())
+				}
+			}
+		}
+	})
+}
+
+func TestARestoreWithALaterStartRevivesNoKeptTimer(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		cancelled := s.remind("a", time.Hour)
+		s.passUploaded()
+		require.NoError(t, s.CancelTimer(s.ctx, cancelled))
+		since := s.put(long)
+		s.upload()
+		require.NotEmpty(t, s.keptFiles())
+		restored := s.restore(backup.Point{Since: since})
+		require.Contains(t, strings.Join(restored.result.Warnings, "\n"), "the kept files are left out")
+		time.Sleep(2 * time.Hour)
+		require.Empty(t, restored.reminders())
+	})
+}
+
+func TestAnEarlierStartInsideASegmentHidesNoKeptRecord(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		began := time.Now()
+		s.put("abcdef")
+		require.NoError(s.t, s.putJunk())
+		s.uploadInPacksOf(segmentSize / 4)
+		require.NoError(t, s.dropJunk())
+		s.uploadInPacksOf(segmentSize / 4)
+		s = s.without(s.bucket.Names("log/")[0]) // as after pruning
+		restored := s.restore(backup.Point{Since: began})
+		require.EqualValues(t, segmentSize, restored.result.LogStart)
+		require.Equal(t, "abcdef", restored.letters())
+		restored.keep("g")
+		require.Equal(t, "abcdefg", restored.letters())
+	})
+}
+
+func TestAMomentBeforeTheFirstStateHasTheKeptRecords(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		moment := s.put("d")
+		s.put("ef")
+		s.upload()
+		require.Equal(t, "abcd", s.restore(backup.Point{Until: moment}).letters())
+	})
+}
+
+func TestAContinuedRestoreDropsTheKeptFilesOfAnotherMoment(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		s.upload()
+		files := memfs.New()
+		require.NoError(t, files.MkdirAll(layout.CommitLog, 0o700))
+		for _, name := range []string{s.keptFiles()[0].Name(), kept.Name(99), layout.KeptList} {
+			require.NoError(t, safefile.Replace(files, name, []byte(strings.Repeat("x", 9000)), 0o600))
+		}
+		listing, err := history.List(s.ctx, s.bucket, nil)
+		require.NoError(t, err)
+		_, err = restore.Into(s.ctx, listing, files, restore.Point{}, restore.Options{})
+		require.NoError(t, err)
+		left, err := safefile.Exists(files, kept.Name(99))
+		require.NoError(t, err)
+		require.False(t, left)
+		require.Equal(t, "abc", open(t, "", s.bucket, &rocketstore.Options{FS: files}).letters())
+	})
+}
+
+func TestAnEmptyVolumeStartsWithTheKeptFiles(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		s.upload()
+		o := &rocketstore.Options{Backup: backup.New(s.bucket, &backup.Options{RestoreIfEmpty: true}), LogDirs: []string{t.TempDir(), t.TempDir()}}
+		require.Equal(t, "abc", open(t, newPath(t), s.bucket, o).letters())
+	})
+}
+
+func (s *site) uploadInPacksOf(size int64) {
+	time.Sleep(time.Second)
+	require.NoError(s.t, s.Checkpoint(s.ctx))
+	d, err := backups.OpenDir(s.dir, nil, "")
+	require.NoError(s.t, err)
+	u := upload.New(d, upload.Options{Bucket: s.bucket, FullSize: size})
+	defer u.Detach()
+	require.NoError(s.t, u.EndSingle(s.ctx, u.Flush(s.ctx)))
+}
