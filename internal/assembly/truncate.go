@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -99,6 +100,9 @@ func (c *truncation) run(ctx context.Context) error {
 	if err := c.endCopies(ctx); err != nil {
 		return err
 	}
+	if err := c.unlistLog(); err != nil {
+		return err
+	}
 	for _, was := range c.plan.Undeleted() {
 		if err := c.compactor.Undelete(was); err != nil {
 			return fmt.Errorf("the cut makes %s a compacted topic again: %w", was.Topic, err)
@@ -120,6 +124,25 @@ func (c *truncation) endCopies(ctx context.Context) error {
 		return fmt.Errorf("nothing was changed, because a snapshot or the backup still reads; try again later: %w", err)
 	}
 	return nil
+}
+
+// unlistLog takes the records off the kept list that an interrupted pass has left in the log too. They would survive the cut.
+func (c *truncation) unlistLog() error {
+	list := c.kept.List()
+	if list.Boundary <= c.offset {
+		return nil
+	}
+	all := map[names.Queue]kept.Live{}
+	for name, q := range list.Queues {
+		all[name] = kept.Live{First: q.First, Spans: []kept.Span{{To: q.End()}}}
+	}
+	start, _ := c.log.Bounds()
+	list, err := c.kept.Narrow(all, start)
+	if err == nil {
+		err = c.kept.Commit(list)
+	}
+	_, failure := c.kept.Tidy()
+	return errors.Join(err, failure)
 }
 
 // keepBatchWhole refuses an offset inside a batch, or moves it from the first message to the head.

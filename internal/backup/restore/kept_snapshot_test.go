@@ -35,7 +35,8 @@ func (d watchedDir) Create(name string, size int64) (snapshot.TargetFile, error)
 func (s *site) copyDir(sharing string, before func(name string)) (dir string, found []finding.Finding) {
 	d, err := read.Open(os.DirFS(s.dir))
 	require.NoError(s.t, err)
-	to, dir := &snapshot.Dir{From: snapshot.Home{Dir: s.dir}, Path: newPath(s.t), Sharing: sharing}, newPath(s.t)
+	dir = newPath(s.t)
+	to := &snapshot.Dir{From: snapshot.Home{Dir: s.dir}, Path: filepath.Join(dir+".partial", "store"), Sharing: sharing}
 	_, err = dirs.Run(s.ctx, d, watchedDir{to, before}, func(f finding.Finding) { found = append(found, f) })
 	require.NoError(s.t, err)
 	require.NoError(s.t, to.Finish(dir))

@@ -1,7 +1,10 @@
 package restore_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,15 +15,20 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/ask"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
 	"github.com/rocketstore/rocketstore/internal/backup/upload"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/tool/backups"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // reopenWithBackup switches on the backup inside the store.
@@ -249,6 +257,7 @@ func TestAnEarlierStartInsideASegmentHidesNoKeptRecord(t *testing.T) {
 		require.NoError(t, s.dropJunk())
 		s.uploadInPacksOf(segmentSize / 4)
 		s = s.without(s.bucket.Names("log/")[0]) // as after pruning
+		require.Equal(t, "abcdef", s.lettersInBucket())
 		restored := s.restore(backup.Point{Since: began})
 		require.EqualValues(t, segmentSize, restored.result.LogStart)
 		require.Equal(t, "abcdef", restored.letters())
@@ -264,6 +273,32 @@ func TestAMomentBeforeTheFirstStateHasTheKeptRecords(t *testing.T) {
 		s.put("ef")
 		s.upload()
 		require.Equal(t, "abcd", s.restore(backup.Point{Until: moment}).letters())
+	})
+}
+
+func TestAMomentBeforeAStateWithAnUnfinishedPassHasNoLaterKeptRecord(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		moment := s.put("d")
+		s.put("ef")
+		require.NoError(t, s.putJunk())
+		segments := filepath.Join(s.dir, layout.CommitLog)
+		before, _ := s.copyDir("copy", func(string) {})
+		require.NoError(t, s.dropJunk())
+		require.NoError(t, s.Close(s.ctx))
+		names, err := filepath.Glob(filepath.Join(before, layout.CommitLog, "0*"))
+		require.NoError(t, err)
+		for _, name := range names { // as if the pass had yet to delete them
+			if err := os.Link(name, filepath.Join(segments, filepath.Base(name))); !errors.Is(err, fs.ErrExist) {
+				require.NoError(t, err)
+			}
+		}
+		require.NoError(t, s.backup.Upload(s.ctx, s.dir))
+		restored := s.restore(backup.Point{Until: moment})
+		restored.keep("g")
+		q, _ := restored.Queue("Orders", 0)
+		require.EqualValues(t, 5, q.Max)
+		require.Equal(t, "abcdg", restored.letters())
 	})
 }
 
@@ -294,6 +329,43 @@ func TestAnEmptyVolumeStartsWithTheKeptFiles(t *testing.T) {
 		o := &rocketstore.Options{Backup: backup.New(s.bucket, &backup.Options{RestoreIfEmpty: true}), LogDirs: []string{t.TempDir(), t.TempDir()}}
 		require.Equal(t, "abc", open(t, newPath(t), s.bucket, o).letters())
 	})
+}
+
+func TestReadingAKeptFileInTheOrderOfTheLogFetchesEachPartOnce(t *testing.T) {
+	s := open(t, newPath(t), buckettest.New(), &rocketstore.Options{SegmentSize: 10 << 20, IndexSlots: 16, IndexEntries: 256})
+	for n := range 60 {
+		m := order("a")
+		m.QueueID, m.Body = int32(n%3), bytes.Repeat([]byte{long[n%3]}, 150<<10)
+		_, err := s.Put(s.ctx, m)
+		require.NoError(t, err)
+	}
+	for range 50 {
+		_, err := s.Put(s.ctx, &message.Message{Topic: "Junk", Body: make([]byte, 1<<20)})
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.dropJunk())
+	require.NoError(t, s.backup.Upload(s.ctx, s.dir))
+	require.Len(t, s.bucket.Names("file/"), 3)
+	s.bucket.Reset()
+	require.Equal(t, strings.Repeat("abc", 20), s.lettersInBucket())
+	require.Less(t, s.bucket.Counts().Gets, 10)
+}
+
+// lettersInBucket reads the orders without a restore.
+func (s *site) lettersInBucket() (letters string) {
+	listing, err := history.List(s.ctx, s.bucket, nil)
+	require.NoError(s.t, err)
+	h, err := listing.ChooseAt(s.ctx, "", history.Latest)
+	require.NoError(s.t, err)
+	log, err := ask.Open(s.ctx, h)
+	require.NoError(s.t, err)
+	d, err := read.Open(log)
+	require.NoError(s.t, err)
+	for r, err := range d.Narrow(&pushdown.Query{Topic: pushdown.Named("Orders")}).Log(s.ctx, read.LogRange{}, finding.Ignore) {
+		require.NoError(s.t, err)
+		letters += string(r.Body[:1])
+	}
+	return letters
 }
 
 func (s *site) uploadInPacksOf(size int64) {

@@ -37,7 +37,7 @@ func expired(ctx context.Context, d *read.Dir, logStart int64) (*ends.Table, err
 			continue
 		}
 		last, found, err := d.UnitAt(q.Topic, q.QueueID, end-1)
-		if err != nil {
+		if _, isKept := d.KeptOf(q.Topic, q.QueueID).At(end - 1); err != nil && !isKept { // a lost kept file must not stop the backup
 			return nil, err
 		}
 		if !found || last.IsFiller() || last.PhysicalOffset < logStart {

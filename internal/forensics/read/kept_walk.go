@@ -46,6 +46,9 @@ func (w *logWalk) walkKept(ctx context.Context, d *Dir, end int64, yield func(*L
 	}
 	list, byFile := shelf.List(), map[int64][]keptRun{}
 	for _, q := range list.SortedQueues() {
+		if d.needed != nil && d.needed.Topic != nil && !d.needed.Topic([]byte(q.Topic)) {
+			continue
+		}
 		for _, run := range list.Queues[q].Runs {
 			byFile[run.File] = append(byFile[run.File], keptRun{q, run.Span})
 		}

@@ -80,7 +80,8 @@ func (d *Dir) WalkSegment(ctx context.Context, seg derive.Segment, limits LogRan
 
 func (w *logWalk) run(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) logEnd {
 	if d.pushdown != nil {
-		if w.walkKept(ctx, d, KeptEnd(d.pushdown.segs), yield) {
+		start, _ := d.pushdown.Bounds() // it may lie inside a segment
+		if w.walkKept(ctx, d, start, yield) {
 			w.runWithPushdown(ctx, d, yield)
 		}
 		return logEnd{}

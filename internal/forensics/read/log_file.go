@@ -209,7 +209,9 @@ func (l *LogFile) Torn() (commitlog.Record, bool) {
 // RecordAt returns the record that starts at a physical offset, or false if there is none. It reports a record that
 // fails its CRC and returns it with Damaged set.
 func (d *Dir) RecordAt(off int64, report func(finding.Finding)) (LogRecord, bool, error) {
-	if r, ok, done, err := d.pushdown.recordAt(off); done {
+	k := keptReader{dir: d}
+	defer k.close()
+	if r, ok, done, err := d.pushdown.recordAt(off, &k, report); done {
 		return r, ok, err
 	}
 	segs, err := d.LogSegments(finding.Ignore)
@@ -222,8 +224,6 @@ func (d *Dir) RecordAt(off int64, report func(finding.Finding)) (LogRecord, bool
 		}
 	}
 	if off < KeptEnd(segs) {
-		k := keptReader{dir: d}
-		defer k.close()
 		return k.at(off, report)
 	}
 	return LogRecord{}, false, nil

@@ -52,7 +52,7 @@ func (d *Dir) FirstRecord() (LogRecord, bool) {
 	return r, ok && r.Damaged == ""
 }
 
-// runWithPushdown is the walk over a log with pushdown.
+// runWithPushdown is the walk over a log with pushdown. The kept records stand in for its gaps.
 func (w *logWalk) runWithPushdown(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) {
 	from, to, more := w.limits.From, w.limits.To, true
 	if to <= 0 {
@@ -84,6 +84,8 @@ func (w *logWalk) runWithPushdown(ctx context.Context, d *Dir, yield func(*LogRe
 				Kind: finding.Gap, Severity: finding.Warning, File: derive.CommitLogDir, From: p.From, To: p.To,
 				Text: fmt.Sprintf("the backup lacks the log from %d to %d", p.From, p.To),
 			})
+			w.limits = LogRange{max(from, p.From), to}
+			w.walkKept(ctx, d, p.To, w.yield)
 		default:
 			w.limits = LogRange{p.From, p.To}
 			w.segment(ctx, d, d.pushdown.segmentAt(p.From))
@@ -102,11 +104,15 @@ func (l *pushdownLog) segmentAt(off int64) derive.Segment {
 }
 
 // recordAt is [Dir.RecordAt] if done is true. Otherwise the files must answer. l may be nil.
-func (l *pushdownLog) recordAt(off int64) (_ LogRecord, ok, done bool, _ error) {
-	if l == nil || off < KeptEnd(l.segs) {
+func (l *pushdownLog) recordAt(off int64, k *keptReader, report func(finding.Finding)) (_ LogRecord, ok, done bool, _ error) {
+	if l == nil {
 		return LogRecord{}, false, false, nil
 	}
 	r, known, err := l.RecordAt(off)
+	if r == nil && known && err == nil { // the backup may lack that part of the log
+		found, ok, err := k.at(off, report)
+		return found, ok, true, err
+	}
 	if r == nil {
 		return LogRecord{}, false, known || err != nil, err
 	}

@@ -27,7 +27,7 @@ func (d *Dir) RecordReader() RecordReader { return RecordReader{dir: d, kept: ke
 
 // Read is like [Dir.RecordAt], but the record is valid only until the next call.
 func (l *RecordReader) Read(off int64, report func(finding.Finding)) (LogRecord, bool, error) {
-	if r, ok, done, err := l.dir.pushdown.recordAt(off); done {
+	if r, ok, done, err := l.dir.pushdown.recordAt(off, &l.kept, report); done {
 		return r, ok, err
 	}
 	file, err := l.logAt(off)
