@@ -48,7 +48,8 @@ func (q *Queue) removeLeftovers() (err error) {
 func (q *Queue) Resume(index int64) error {
 	q.loadMu.Lock()
 	defer q.loadMu.Unlock()
-	if q.files || index < 0 || index > math.MaxInt64/UnitSize-1 {
+	hasFiles := q.files && !q.table.inMemory // an overlay hides them
+	if hasFiles || index < 0 || index > math.MaxInt64/UnitSize-1 {
 		return fmt.Errorf("resume queue %s/%d at %d: %w", q.topic, q.id, index, mappedfile.ErrOutOfRange)
 	}
 	if q.table.inMemory {

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -42,16 +43,54 @@ func (s *opener) openKept() (err error) {
 	return nil
 }
 
+// keptBefore returns the list without the records that an interrupted pass has left in the log too.
+func (s *Store) keptBefore(logStart int64) (*kept.List, error) {
+	list, all := s.kept.List(), map[names.Queue]kept.Live{}
+	if list.Boundary <= logStart {
+		return list, nil
+	}
+	for name, q := range list.Queues {
+		all[name] = kept.Live{First: q.First, Spans: []kept.Span{{To: q.End()}}}
+	}
+	return s.kept.Narrow(all, logStart)
+}
+
 // resumeKeptQueues makes each queue continue after its kept messages, even if it has lost its own files.
-func (s *opener) resumeKeptQueues() {
-	if s.kept.List().Boundary > s.report.LogStart { // the log wins, and a cut may have taken some of them back
-		return
+//
+// Files that end before those messages go, because readers would look there for the rest. A snapshot has such files if a pass
+// runs after it has copied them.
+func (s *opener) resumeKeptQueues() error {
+	list, err := s.keptBefore(s.report.LogStart)
+	if err != nil {
+		return err
 	}
-	for name, k := range s.kept.List().Queues {
-		if q, err := s.queues.Declare(name.Topic, name.ID); err == nil { // otherwise a put fails in the same way
-			ends.Raise(q, k.End())
+	for name, k := range list.Queues {
+		q, err := s.queues.Declare(name.Topic, name.ID)
+		if err != nil { // a put fails in the same way
+			continue
 		}
+		if first, end := q.Bounds(); first == end && end < k.End() && len(q.Segments()) > 0 {
+			if err := s.restartQueue(q, k.End()); err != nil {
+				return err
+			}
+		}
+		ends.Raise(q, k.End())
 	}
+	return nil
+}
+
+// restartQueue drops the files of a queue without messages in the log, and makes it continue at a later queue offset.
+func (s *opener) restartQueue(q *consumequeue.Queue, at int64) error {
+	if _, err := q.MinFor(0); err != nil {
+		return nil //nolint:nilerr // the files only look empty, and each read reports why
+	}
+	if s.Mode().OnlyReads() {
+		return s.queues.InMemory(func() error { return q.Resume(at) })
+	}
+	if err := q.Retire(); err != nil {
+		return err
+	}
+	return q.Resume(at)
 }
 
 // KeptAt reports whether a consumer reads a queue offset from the kept files. The queue may be nil.

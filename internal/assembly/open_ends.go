@@ -18,11 +18,13 @@ import (
 
 // loadEnds makes the queues continue where the table says, and their files show that.
 func (s *opener) loadEnds() error {
+	if err := s.resumeKeptQueues(); err != nil {
+		return err
+	}
 	if s.Mode().isMember() { // a member's group says where the queues continue
 		return nil
 	}
 	s.ends.Apply(s.queues)
-	s.resumeKeptQueues()
 	if s.Mode().OnlyReads() {
 		return s.queues.InMemory(s.recordGaps)
 	}

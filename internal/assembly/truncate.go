@@ -9,7 +9,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
-	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -128,16 +127,11 @@ func (c *truncation) endCopies(ctx context.Context) error {
 
 // unlistLog takes the records off the kept list that an interrupted pass has left in the log too. They would survive the cut.
 func (c *truncation) unlistLog() error {
-	list := c.kept.List()
-	if list.Boundary <= c.offset {
+	if c.kept.List().Boundary <= c.offset {
 		return nil
 	}
-	all := map[names.Queue]kept.Live{}
-	for name, q := range list.Queues {
-		all[name] = kept.Live{First: q.First, Spans: []kept.Span{{To: q.End()}}}
-	}
 	start, _ := c.log.Bounds()
-	list, err := c.kept.Narrow(all, start)
+	list, err := c.keptBefore(start)
 	if err == nil {
 		err = c.kept.Commit(list)
 	}

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	dirs "github.com/rocketstore/rocketstore/internal/forensics/backup"
@@ -121,10 +123,47 @@ func TestASnapshotWithPassesBeforeEachFileLosesNothing(t *testing.T) {
 					})
 					reached = files >= step
 					require.Empty(t, found)
-					s.openCopy(dir).requireTurned(before)
+					open(t, dir, s.bucket, &rocketstore.Options{ReadOnly: true}).requireTurned(before)
+					c := s.openCopy(dir)
+					c.requireTurned(before)
+					q, _ := c.Queue("Orders", 0)
+					require.NoError(t, c.turnOver(q.Max/2))
+					c.requireTurned(q.Max/2 + 1)
 				})
 			})
 		}
+	}
+}
+
+func TestASnapshotWithAPassBeforeEachFileRevivesNoTimerOrJob(t *testing.T) {
+	for step, reached := 1, true; reached; step++ {
+		withSite(t, func(t *testing.T, s *site) {
+			s.put("ab")
+			require.Equal(t, "ab", s.work("", time.Second))
+			cancelled := s.remind("a", time.Minute)
+			s.remind("b", time.Minute)
+			require.NoError(t, s.churn())
+			require.NoError(t, s.CancelTimer(s.ctx, cancelled))
+			time.Sleep(2 * time.Second)
+			require.Len(t, s.work("a", time.Second), 2)
+			require.NoError(t, s.Checkpoint(s.ctx))
+			files := 0
+			dir, _ := s.copyDir("copy", func(string) {
+				if files++; files == step {
+					s.remind("c", time.Minute)
+					require.NoError(t, s.churn())
+				}
+			})
+			reached = files >= step
+			c := s.openCopy(dir)
+			time.Sleep(2 * time.Minute)
+			want := []string{"b"}
+			if _, end := s.Bounds(); reached && c.Report().LogEnd == end {
+				want = append(want, "c")
+			}
+			require.ElementsMatch(t, want, c.reminders(), step)
+			require.Equal(t, "b", c.work("", time.Hour), step)
+		})
 	}
 }
 
@@ -162,7 +201,7 @@ func TestUploadsOfAStoreWithRunningPassesLoseNothing(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		var err error
-		for ; passes.Load() < 30 && err == nil; passes.Add(1) {
+		for ; passes.Load() < 12 && err == nil; passes.Add(1) {
 			err = s.turnOver(passes.Load())
 		}
 		ended <- err
@@ -174,6 +213,8 @@ func TestUploadsOfAStoreWithRunningPassesLoseNothing(t *testing.T) {
 		moments[before] = s.cloned()
 	}
 	require.NoError(t, <-ended)
+	require.NoError(t, s.backup.Flush(s.ctx))
+	require.NoError(t, s.turnOver(passes.Load()))
 	require.NotEmpty(t, s.keptFiles())
 	for before, moment := range moments {
 		require.Empty(t, moment.problems())

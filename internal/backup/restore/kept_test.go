@@ -295,6 +295,9 @@ func TestAMomentBeforeAStateWithAnUnfinishedPassHasNoLaterKeptRecord(t *testing.
 		}
 		require.NoError(t, s.backup.Upload(s.ctx, s.dir))
 		restored := s.restore(backup.Point{Until: moment})
+		for r, err := range restored.Query(s.ctx, rocketstore.QueryRequest{Topic: "Orders", Key: "f"}) {
+			require.Fail(t, "a key finds a message from after the moment", "%d, %v", r.QueueOffset, err)
+		}
 		restored.keep("g")
 		q, _ := restored.Queue("Orders", 0)
 		require.EqualValues(t, 5, q.Max)
