@@ -47,7 +47,7 @@ func TestCopiesOfAStoreWithKeptFilesAnswerAsItDoes(t *testing.T) {
 		for n, r := range rows {
 			require.Contains(t, r.File, "kept-")
 			for _, line := range questionsAbout(r) {
-				if strings.Contains(line, "--from") { // it begins after the record
+				if strings.Contains(line, "--from") || strings.Contains(line, "--id k") { // these do not select the record
 					continue
 				}
 				if !strings.HasPrefix(line, "export") {

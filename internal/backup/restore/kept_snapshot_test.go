@@ -147,10 +147,10 @@ func TestASnapshotWithAPassBeforeEachFileRevivesNoTimerOrJob(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			require.Len(t, s.work("a", time.Second), 2)
 			require.NoError(t, s.Checkpoint(s.ctx))
-			files := 0
+			files, added := 0, int64(0)
 			dir, _ := s.copyDir("copy", func(string) {
 				if files++; files == step {
-					s.remind("c", time.Minute)
+					added = s.remind("c", time.Minute)
 					require.NoError(t, s.churn())
 				}
 			})
@@ -158,7 +158,7 @@ func TestASnapshotWithAPassBeforeEachFileRevivesNoTimerOrJob(t *testing.T) {
 			c := s.openCopy(dir)
 			time.Sleep(2 * time.Minute)
 			want := []string{"b"}
-			if _, end := s.Bounds(); reached && c.Report().LogEnd == end {
+			if reached && c.Report().LogEnd > added {
 				want = append(want, "c")
 			}
 			require.ElementsMatch(t, want, c.reminders(), step)
