@@ -115,7 +115,8 @@ func TestASnapshotWithPassesBeforeEachFileLosesNothing(t *testing.T) {
 					files := 0
 					reached = false
 					dir, found := s.copyDir("copy", func(string) {
-						if files++; files == step {
+						files++
+						if files == step {
 							for n := range more {
 								require.NoError(t, s.turnOver(before+n))
 							}
@@ -149,7 +150,8 @@ func TestASnapshotWithAPassBeforeEachFileRevivesNoTimerOrJob(t *testing.T) {
 			require.NoError(t, s.Checkpoint(s.ctx))
 			files, added := 0, int64(0)
 			dir, _ := s.copyDir("copy", func(string) {
-				if files++; files == step {
+				files++
+				if files == step {
 					added = s.remind("c", time.Minute)
 					require.NoError(t, s.churn())
 				}
@@ -175,7 +177,8 @@ func TestCopiesOfAStoreWithRunningPassesLoseNothing(t *testing.T) {
 	go func() {
 		var err error
 		for ; ctx.Err() == nil && err == nil; passes.Add(1) {
-			if err = s.turnOver(passes.Load()); passes.Load() == 0 {
+			err = s.turnOver(passes.Load())
+			if passes.Load() == 0 {
 				close(begun)
 			}
 		}

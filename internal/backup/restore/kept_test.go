@@ -164,7 +164,8 @@ func TestPassesBeforeEachRequestOfAnUploaderLoseNothing(t *testing.T) {
 			turn()
 			requests := 0
 			s.bucket.SetHook(func(context.Context, buckettest.Op, string) error {
-				if requests++; requests == step {
+				requests++
+				if requests == step {
 					turn()
 				}
 				return nil
