@@ -128,6 +128,9 @@ func (s *Store) indexHits(req *QueryRequest) iter.Seq2[int64, error] {
 		for before, now := -1, s.Truncations(); before != now; before, now = now, s.Truncations() {
 			for hit, err := range s.index.Query(req.Topic, key, req.Begin, req.End) {
 				var goOn bool
+				if start, _ := s.log.Bounds(); err == nil && hit.PhysicalOffset < start { // the kept files give all of those, in order
+					continue
+				}
 				if err == nil {
 					goOn = hits.Add(s.reader, hit.PhysicalOffset, yield)
 				} else { // the earlier hits come before the error

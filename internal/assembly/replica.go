@@ -9,6 +9,9 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
@@ -98,6 +101,9 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 	defer s.retention.Unlock()
 	drop := func() error {
 		if _, newer, err := firstUnitFrom(q, before); err != nil || newer {
+			return err
+		}
+		if err := s.unlistQueue(q); err != nil {
 			return err
 		}
 		// Reset the saved offsets first. After a crash they would make the queue continue at its old end.
@@ -290,4 +296,23 @@ func (s *Store) Layout() Options {
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries,
 		StateSegmentSize: s.shape.stateSegment, RedoSegmentSize: s.shape.redoSegment,
 	}
+}
+
+// unlistQueue takes a queue's messages off the list of kept files. The caller holds retention's turn.
+func (s *Store) unlistQueue(q *consumequeue.Queue) error {
+	if _, isKept := s.reader.KeptOf(q); !isKept {
+		return nil
+	}
+	others := map[names.Queue]kept.Live{}
+	for name, k := range s.kept.List().Queues {
+		others[name] = kept.Live{First: k.First, Spans: []kept.Span{{To: k.End()}}}
+	}
+	delete(others, reader.NameOf(q))
+	start, _ := s.log.Bounds()
+	list, err := s.kept.Narrow(others, start)
+	if err == nil {
+		err = s.reserve.Do(reserve.State, func() error { return s.kept.Commit(list) })
+	}
+	_, failure := s.kept.Tidy()
+	return errors.Join(err, failure)
 }

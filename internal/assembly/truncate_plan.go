@@ -84,9 +84,10 @@ func (t *truncatedQueues) Oldest(name names.Queue) int64 {
 	if q == nil {
 		return 0
 	}
-	first, err := t.of.reader.MinFor(q, t.of.reader.Oldest())
+	start, _ := t.of.log.Bounds()
+	first, err := q.MinFor(start)
 	t.err = cmp.Or(t.err, err)
-	return first
+	return t.of.withKept(q, first)
 }
 
 func (t *truncatedQueues) FirstCut(name names.Queue) int64 {

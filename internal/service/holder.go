@@ -100,7 +100,7 @@ type Live struct {
 type Need struct {
 	kept.Span
 	Each   Counts // what one of them stands for
-	Served bool   // the holder reads them as a consumer does, so the queue must not begin later
+	Served bool   // the holder reads them as a consumer does, so all later ones stay too
 }
 
 // Pin is a record that no kept file can hold, so that its segment must stay.

@@ -94,6 +94,13 @@ func (k *Service) bounds(q *consumequeue.Queue) (first, end int64) {
 
 // Hides reports whether a record is removed.
 func (k *Service) Hides(r *commitlog.Record) (removed bool) {
+	rd := k.store.Reader()
+	if list := rd.Kept().List(); !list.IsEmpty() && r.PhysicalOffset < list.Boundary {
+		// A light queue may keep the record after its removal has left the log.
+		if !rd.Has(rd.Queue(string(r.Topic), r.QueueID), r.QueueOffset, r.PhysicalOffset) {
+			return true
+		}
+	}
 	if k.lastRemoval.Load() == 0 {
 		return false
 	}

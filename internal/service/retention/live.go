@@ -161,6 +161,9 @@ func (s *survey) liveBefore(end, cutoff int64) (*liveSet, error) {
 	}
 	for q, needs := range s.live.Needs {
 		for _, n := range needs {
+			if n.Served { // consumers must not read on across a gap
+				_, n.To = q.Bounds()
+			}
 			set.add(q, n.Span, n.Served)
 		}
 	}

@@ -110,12 +110,12 @@ func (p *Plan) lastKeptOffsets() (last []batchlog.Offset, next int64, _ error) {
 	if p.Log.Start() > 0 { // the earlier ones may have expired
 		next = end
 	}
-	for at := first; at < min(end, stored); at++ {
+	for at := range state.Offsets(p.Queues, trailerQueue.Topic, trailerQueue.ID, first, min(end, stored)) {
 		r, err := state.Intact(p.Queues, trailerQueue.Topic, trailerQueue.ID, at)
 		if err != nil {
 			return nil, 0, err
 		}
-		if r == nil {
+		if r == nil || r.PhysicalOffset < p.Log.Start() { // later trailers than a kept one may have expired
 			continue
 		}
 		next = at + 1

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
@@ -57,6 +58,7 @@ type Plan struct {
 	halves   halves.Undo
 	pops     pops.Undo
 	levels   []delays.Level
+	list     *kept.List
 	half     int64             // the first half message that is open again
 	setBacks []batchlog.Offset // for the trailers that are unreadable
 	after    *catalog.Table    // nil until it is needed
@@ -64,7 +66,11 @@ type Plan struct {
 
 // New reads the records that go, and as many earlier ones as their meaning needs.
 func New(ctx context.Context, req Request) (*Plan, error) {
-	p := &Plan{Request: req, firsts: map[names.Queue]int64{}}
+	list, err := kept.ReadList(req.Log.FS)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Request: req, list: list, firsts: map[names.Queue]int64{}}
 	damaged, err := p.Log.Scan(ctx, p.At, p.End, p.add)
 	if err != nil {
 		return nil, err
@@ -74,7 +80,7 @@ func New(ctx context.Context, req Request) (*Plan, error) {
 		p.addCachedRemovals()
 	}
 	if p.Queues == nil {
-		p.Queues = &scannedQueues{ctx: ctx, log: p.Log, at: p.At, end: p.End, firsts: p.firsts, damaged: damaged > 0}
+		p.Queues = withKept{&scannedQueues{ctx: ctx, log: p.Log, at: p.At, end: p.End, firsts: p.firsts, damaged: damaged > 0}, list}
 	}
 	for _, step := range []func(context.Context) error{p.planDelays, p.planTransactions, p.planTimers, p.planOffsets, p.planDeletions} {
 		if err := cmp.Or(step(ctx), p.Queues.Err()); err != nil {
@@ -105,7 +111,7 @@ func (p *Plan) add(r *commitlog.Record) {
 	switch { // an invalid record has had no effect
 	case derive.StandsForLoss(r):
 		p.unreadable += int64(r.Size)
-	case r.SysFlag.Transaction() == message.FlagCommit && r.PreparedTransactionOffset < p.Log.Start() && p.isCommit(r):
+	case r.SysFlag.Transaction() == message.FlagCommit && p.isGone(r.PreparedTransactionOffset) && p.isCommit(r):
 		p.commits++
 	case batchlog.IsTrailer(r):
 		t, _ := batchlog.DecodeTrailer(r.Body)
@@ -171,7 +177,8 @@ func (p *Plan) planTimers(context.Context) error {
 		return nil
 	}
 	first := p.Queues.Oldest(names.Queue{Topic: names.TimerTopic})
-	if gone := slices.DeleteFunc(p.doneTimers, func(at int64) bool { return at >= first }); len(gone) > 0 {
+	stays := func(at int64) bool { return at >= first || p.list.Queues[names.Queue{Topic: names.TimerTopic}].Has(at) }
+	if gone := slices.DeleteFunc(p.doneTimers, stays); len(gone) > 0 {
 		p.gonef("timers or jobs whose earlier records have expired (%d)", len(gone))
 	}
 	return nil

@@ -21,7 +21,8 @@ type Queues interface {
 	state.Source
 	// EndOf returns the queue offset at which a queue ends after the cut, or math.MaxInt64 if nothing shows that.
 	EndOf(q names.Queue) int64
-	// Oldest returns the queue offset of the oldest record that has not expired, even if it is removed or cut.
+	// Oldest returns the queue offset of the oldest record that has not expired, even if it is removed or cut. The records that
+	// are kept only for a service do not count.
 	Oldest(q names.Queue) int64
 	// FirstCut returns the queue offset of the first record that is cut, or math.MaxInt64.
 	FirstCut(q names.Queue) int64

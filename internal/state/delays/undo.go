@@ -168,8 +168,12 @@ func (u *Undo) countGone(l *Level, c *copies, laterStays bool) (n int, err error
 	if err := c.takeForWaiting(u.Source, l, func(int64) {}); err != nil {
 		return 0, err
 	}
-	queueIsWhole := first == 0 && end > 0
-	if u.Start == 0 || queueIsWhole { // nothing has expired
+	oldest, err := l.record(u.Source, 0)
+	if err != nil {
+		return 0, err
+	}
+	queueIsWhole := first == 0 && end > 0 && (oldest == nil || oldest.PhysicalOffset >= u.Start) // a gap may follow a kept one
+	if u.Start == 0 || queueIsWhole {                                                            // nothing has expired
 		return 0, nil
 	}
 	// A program may put a received message again. That one is born after the log's start, and stored at once.

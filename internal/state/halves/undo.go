@@ -72,7 +72,7 @@ func (u *Undo) Lowest(src state.Source, at int64) (lowest int64, gone int, _ err
 		}
 	}
 	for _, number := range u.givenUp {
-		if number < first || first == end {
+		if number < first || first == end || state.SkipGap(src, names.HalfTopic, 0, number) != number {
 			gone++
 		}
 	}
