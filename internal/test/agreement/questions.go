@@ -16,6 +16,7 @@ import (
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -39,7 +40,8 @@ type question struct {
 // questions returns the questions in the order in which they are put.
 func questions() []question {
 	return []question{
-		{reading, (*consumer).countWaiting},     // timers; jobs, which are in flight
+		{reading, (*consumer).countWaiting}, // timers; jobs, which are in flight
+		{reading, (*consumer).findDelayed},
 		{reading, (*consumer).listTransactions}, // transactions, which are open
 		{reading, (*consumer).readQueues},       // messages, with their offsets; end; compacted
 		{reading, (*consumer).readOffsets},      // offset, of a group, and the end of its queue
@@ -63,9 +65,10 @@ const (
 // consumer puts the questions to one store.
 type consumer struct {
 	*trial
-	home  *home
-	store *rocketstore.Store
-	ends  map[names.Queue]int64 // at the time of the close
+	home    *home
+	store   *rocketstore.Store
+	ends    map[names.Queue]int64 // at the time of the close
+	delayed map[string]bool       // the labels of the messages with a delay level
 }
 
 // consume puts all questions to a store, and checks its files in between.
@@ -338,6 +341,7 @@ func receive(ctx context.Context, q *workqueue.Queue, n int) []*workqueue.Job {
 }
 
 func (c *consumer) readArrivals() {
+	c.findDelayed()
 	delays := int64(0)
 	for q := range c.ends {
 		var arrived []string
@@ -346,7 +350,7 @@ func (c *consumer) readArrivals() {
 				continue
 			}
 			arrived = append(arrived, labelOf(&r))
-			if slices.Contains(c.Queues, q) && string(r.Topic) == q.Topic && c.cameFromSchedule(&r) {
+			if slices.Contains(c.Queues, q) && string(r.Topic) == q.Topic && c.delayed[labelOf(&r)] {
 				delays++
 			}
 		}
@@ -359,16 +363,22 @@ func (c *consumer) readArrivals() {
 	c.facts.setCount("delays", delays)
 }
 
-// cameFromSchedule reports whether a record is the delivery of a message with a delay level.
-func (c *consumer) cameFromSchedule(r *commitlog.Record) bool {
-	for level := range int32(len(strings.Fields((*assembly.Store)(c.store).DelayLevels()))) {
-		for _, waited := range c.read(names.Queue{Topic: names.ScheduleTopic, ID: level}, rocketstore.FromOldest) {
-			if labelOf(&waited) == labelOf(r) {
-				return true
+// findDelayed reads the queues of the delay levels. Consumers would not get their kept messages.
+func (c *consumer) findDelayed() {
+	if c.delayed == nil {
+		c.delayed = map[string]bool{}
+	}
+	parts := (*assembly.Store)(c.store)
+	src := parts.Reader().Source()
+	defer src.Release()
+	for level := range int32(len(strings.Fields(parts.DelayLevels()))) {
+		first, end := src.Bounds(names.ScheduleTopic, level)
+		for at := range state.Offsets(src, names.ScheduleTopic, level, first, end) {
+			if r := must(state.Intact(src, names.ScheduleTopic, level, at)); r != nil {
+				c.delayed[labelOf(r)] = true
 			}
 		}
 	}
-	return false
 }
 
 // putNext appends to each queue at the end that the store reports.

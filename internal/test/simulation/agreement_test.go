@@ -25,6 +25,8 @@ type comparison struct {
 	pastEnd []names.Queue
 	// trimmedPastEnd lists the queues that have lost their files, and with them an offset that a trim still names.
 	trimmedPastEnd []names.Queue
+	// survivors holds the numbers of the messages that are kept only for a service.
+	survivors []int32
 }
 
 // compareCopies keeps a closed store for the ways to ask and to copy.
@@ -44,6 +46,11 @@ func (w *world) keepForWays(cuts bool) {
 	}
 	c := comparison{subject: agreement.Subject{Files: copyFiles(w.disk.power), Options: w.shape, Now: w.now(), IDs: batchIDs}}
 	c.pastEnd = pastEnd
+	for _, r := range w.model.keptRecords() {
+		if !w.model.serves(r) && !waits(r) {
+			c.survivors = append(c.survivors, r.Flag)
+		}
+	}
 	s := &c.subject
 	s.Skipped = w.model.skipped
 	s.Options.DelayLevels, s.Options.DedupWindow = w.opts.DelayLevels, w.opts.DedupWindow
@@ -183,6 +190,24 @@ func (c *comparison) comparable(way *agreement.Way, facts agreement.Facts) agree
 	return facts
 }
 
+// withoutSurvivors removes what an import has in addition, because it serves the message of a kept job to all consumers.
+func (c *comparison) withoutSurvivors(got, want agreement.Facts) agreement.Facts {
+	got = maps.Clone(got)
+	for name, value := range got {
+		isAdded := func(word string) bool {
+			isOf := func(number int32) bool { return strings.Contains(word, fmt.Sprintf("#%d.", number)) }
+			return slices.ContainsFunc(c.survivors, isOf) && !slices.Contains(strings.Fields(want[name]), word)
+		}
+		if kind, _, _ := strings.Cut(name, " "); kind != "messages" && kind != "unread" {
+			continue
+		}
+		if got[name] = strings.Join(slices.DeleteFunc(strings.Fields(value), isAdded), " "); got[name] == "" {
+			delete(got, name)
+		}
+	}
+	return got
+}
+
 // dropEnd removes the end of a queue from the facts.
 func dropEnd(facts agreement.Facts, q names.Queue) {
 	delete(facts, "end "+q.String())
@@ -201,6 +226,9 @@ func compare(t *testing.T, comparisons []comparison) *violation {
 			got, err := way.Run(t, &c.subject)
 			if want == nil {
 				first, want = got, got.AsWanted()
+			}
+			if strings.HasPrefix(way.Name, "export") {
+				got = c.withoutSurvivors(got, want)
 			}
 			wrong := way.Differences(c.comparable(&way, want), c.comparable(&way, got))
 			if err != nil {

@@ -83,9 +83,6 @@ func (m *model) acceptBatch(records []*record) bool {
 	if isDoneList(records[len(records)-1]) || i < 0 && onlyBeginsSegment(records) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
 		i, m.pending = len(m.pending), append(m.pending, &batch{})
 	}
-	if i < 0 && m.acceptMovedIDs(records[1:]) {
-		i, m.pending = len(m.pending), append(m.pending, &batch{})
-	}
 	if b := catalogBatch(records[1:]); i < 0 && b != nil {
 		i, m.pending = len(m.pending), append(m.pending, b)
 	}
@@ -104,49 +101,6 @@ func (m *model) acceptBatch(records []*record) bool {
 		}
 	}
 	return true
-}
-
-// movedIDs returns the ids of a trailer that retention has written, and the time of their commit in ms.
-func movedIDs(r *record) (ids []string, committed int64) {
-	if !batchlog.IsTrailer(r) {
-		return nil, 0
-	}
-	committed, moved := batchlog.CommitTime(r)
-	if !moved {
-		return nil, 0
-	}
-	return must(batchlog.DecodeTrailer(r.Body)).IDs, committed
-}
-
-// acceptMovedIDs reports whether all records are such trailers. Each id must keep the time of a batch that has committed it.
-func (m *model) acceptMovedIDs(records []*record) bool {
-	for _, r := range records {
-		ids, committed := movedIDs(r)
-		if len(ids) == 0 {
-			return false
-		}
-		trailer := must(batchlog.DecodeTrailer(r.Body))
-		for _, id := range ids {
-			commits := func(c *record) bool {
-				t, err := batchlog.DecodeTrailer(c.Body)
-				time, _ := batchlog.CommitTime(c)
-				return batchlog.IsTrailer(c) && err == nil && slices.Contains(t.IDs, id) && time <= committed && committed <= max(1, time)+trailer.Window/1000
-			}
-			if len(trailer.Offsets) > 0 || !slices.ContainsFunc(m.log, commits) {
-				fail("retention has moved the id %q with the time %d, which no batch has", id, committed)
-			}
-		}
-	}
-	return true
-}
-
-// loseMovedIDs excuses the ids of a copy that damage, a cut or force takes.
-func (m *model) loseMovedIDs(r *record) {
-	ids, _ := movedIDs(r)
-	for _, b := range m.batches {
-		shares := slices.ContainsFunc(b.ids, func(id string) bool { return slices.Contains(ids, id) })
-		b.excused = b.excused || shares && b.last().PhysicalOffset < r.PhysicalOffset
-	}
 }
 
 // batchOf returns the stored batch that has a record, or nil.
@@ -224,21 +178,8 @@ func (w *world) remembersFrom(start int64, m *model, ids []string) (must, may bo
 		}
 		must = must || !b.excused && w.forward().Sub(b.began) < window
 	}
-	for _, r := range m.log {
-		moved, committed := movedIDs(r)
-		isYoung := w.now()-committed < w.window().Milliseconds() || !believed(&record{StoreTimestamp: committed}, w.now())
-		may = may || isYoung && slices.ContainsFunc(moved, func(id string) bool { return slices.Contains(ids, id) })
-	}
 	return must, may || slices.ContainsFunc(m.pending, shares)
 }
 
 // holdsIDs reports whether ids may keep retention from deleting a segment.
-func (w *world) holdsIDs() bool {
-	isCopy := func(r *record) bool { ids, _ := movedIDs(r); return len(ids) > 0 }
-	return slices.ContainsFunc(w.model.live(), isCopy) || slices.ContainsFunc(w.model.batches, func(b *batch) bool {
-		const longestRound = 10 * time.Second // retention notices the end of a window only in its next round
-		age := w.now() - b.last().StoreTimestamp
-		return len(b.ids) > 0 && b.last().PhysicalOffset >= w.model.start &&
-			(age <= (w.window()+longestRound).Milliseconds() || !believed(b.last(), w.now()))
-	})
-}
+func (w *world) holdsIDs() bool { return slices.ContainsFunc(w.model.batches, w.mayKeepIDs) }

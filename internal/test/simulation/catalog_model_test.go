@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -52,9 +51,14 @@ func (m *model) hides(r *record) bool {
 	return slices.ContainsFunc(m.removals, func(e entry) bool { return removes(e, r) })
 }
 
-// readable returns the records that queues and index must offer. The store's own queues keep what waits for a deleted topic.
+// readable returns the records that queues must offer. The store's own queues keep what waits for a deleted topic.
 func (m *model) readable() []*record {
-	return slices.DeleteFunc(slices.Clone(m.live()), func(r *record) bool { return !waits(r) && m.hides(r) || m.drops.has(r) })
+	return slices.DeleteFunc(m.findable(), func(r *record) bool { return !m.serves(r) })
+}
+
+// findable is readable with the records that stay only for a service. Their ids and keys still lead to them.
+func (m *model) findable() []*record {
+	return slices.DeleteFunc(slices.Clone(m.stored()), func(r *record) bool { return !m.has(r) || !waits(r) && m.hides(r) || m.drops.has(r) })
 }
 
 // deletedAt returns the physical offset of a topic's last deletion, or 0.
@@ -67,7 +71,7 @@ func (m *model) deletedAt(topic string) (at int64) {
 	return at
 }
 
-// catalogBatch returns the batch for the records of a removal or of rolled values, or nil.
+// catalogBatch returns the batch for the records of a removal, or nil.
 func catalogBatch(records []*record) *batch {
 	if slices.ContainsFunc(records, func(r *record) bool { return !catalog.Is(r) && !batchlog.IsTrailer(r) }) || !catalog.Is(records[0]) {
 		return nil
@@ -96,8 +100,8 @@ func (m *model) acceptEntries(r *record, b *batch) {
 			slices.Contains(m.asked, entry{Kind: e.Kind, Name: retriedTopic(e.Name)})
 		e.At = r.PhysicalOffset
 		if e.Kind == catalog.SetValue || e.Kind == catalog.DeleteValue {
-			if old := m.lastValues()[e.Name]; b.values == nil && old.Kind != unknownValue && (old.Kind != e.Kind || old.Value != e.Value) {
-				fail("the store has rolled %q at %d, but the last change is %q at %d", e, e.At, old, old.At)
+			if b.values == nil {
+				fail("nobody has asked for %q at %d", e, e.At)
 			}
 			m.values = append(m.values, e)
 			continue
@@ -108,24 +112,13 @@ func (m *model) acceptEntries(r *record, b *batch) {
 		m.removals = append(m.removals, e)
 		for _, c := range m.crews {
 			for _, j := range m.jobsOf(c) {
-				// A parked copy counts only with its check point, which a crash may have taken while the message stays.
-				ends := removes(e, j.record) && (m.isRemoved(c, j, endOf(r)) || j.PhysicalOffset >= m.start && !m.hasRetryCopy(c, j, 0))
+				ends := removes(e, j.record) && m.isRemoved(c, j, endOf(r))
 				if j.removed == 0 && (ends || j.source != nil && removes(e, j.source)) {
 					j.removed = fact(endOf(r))
 				}
 			}
 		}
 	}
-}
-
-// valueBytes returns the size of the batches with values in the log. Retention rests after a run that has copied much.
-func (m *model) valueBytes() (n int64) {
-	for _, r := range m.live() {
-		if slices.ContainsFunc(entriesOf(r), func(e entry) bool { return !e.IsRemoval() }) && m.batchOf(r) != nil {
-			n += int64(m.batchOf(r).records[0].Size + r.Size)
-		}
-	}
-	return n
 }
 
 // topicAge is Retention.TopicAge.
@@ -141,7 +134,7 @@ func (m *model) checkAged(e entry, now int64) {
 	}
 	taken := slices.DeleteFunc(m.readable(), func(r *record) bool { return !removes(e, r) })
 	for _, r := range taken {
-		if s := m.segmentAt(r.PhysicalOffset); s.ruled && s.age == 0 {
+		if slices.ContainsFunc(m.licencesFor(r, m.holdings), func(l licence) bool { return l.anyAge }) {
 			continue // a limit of size has deleted it since the last look at the log
 		}
 		if !m.mayBeOld(r, age, now) {
@@ -151,7 +144,7 @@ func (m *model) checkAged(e entry, now int64) {
 	taken = slices.DeleteFunc(taken, func(r *record) bool { return m.segmentAt(r.PhysicalOffset).forced }) // force has come first
 	for _, c := range m.crews {
 		for _, r := range taken {
-			if j := c.jobs[r]; j != nil && j.taken != 0 && j.isPending() && !m.hasRetryCopy(c, j, parkingQueue) &&
+			if j := c.jobs[r]; j != nil && j.taken != 0 && j.isPending() && !m.hasRetryCopy(c, j) &&
 				(!j.repeats || m.hasPoint(r, e.At)) { // damage may have taken all that shows the job
 				fail("TopicAge trims the open job #%d of %s", r.Flag, c.name)
 			}
@@ -162,16 +155,13 @@ func (m *model) checkAged(e entry, now int64) {
 // isRemoved reports whether an entry before a physical offset has ended a job. A retry copy outlives a trim.
 func (m *model) isRemoved(c *crew, j *job, before int64) bool {
 	return slices.ContainsFunc(m.removals, func(e entry) bool {
-		return e.At < before && removes(e, j.record) && (e.Kind == catalog.DeleteTopic || !j.touched() || !m.hasRetryCopy(c, j, parkingQueue))
+		return e.At < before && removes(e, j.record) && (e.Kind == catalog.DeleteTopic || !j.touched() || !m.hasRetryCopy(c, j))
 	})
 }
 
-// parkingQueue is the queue of a retry topic to which retention moves the jobs in flight.
-const parkingQueue = 1
-
-// hasRetryCopy reports whether a job has a copy in the retry queues up to an id.
-func (m *model) hasRetryCopy(c *crew, j *job, upTo int32) bool {
-	return slices.ContainsFunc(m.copiesOf(c, j), func(r *record) bool { return r.QueueID <= upTo && r.PhysicalOffset >= j.replayed })
+// hasRetryCopy reports whether a job has a copy in a retry queue.
+func (m *model) hasRetryCopy(c *crew, j *job) bool {
+	return slices.ContainsFunc(m.copiesOf(c, j), func(r *record) bool { return r.PhysicalOffset >= j.replayed })
 }
 
 // unknownValue is the kind of a change that damage has taken. A file may still have its result.
@@ -186,16 +176,6 @@ func (m *model) lastValues() map[string]entry {
 	return last
 }
 
-// checkValuesRolled checks that a new copy of the log from an offset on would get the values.
-func (m *model) checkValuesRolled(start int64) {
-	last := m.lastValues()
-	for _, key := range slices.Sorted(maps.Keys(last)) {
-		if e := last[key]; e.Kind == catalog.SetValue && e.At >= m.start && e.At < start && m.segmentAt(e.At).rolls {
-			fail("the only record of %q is deleted, at %d", e, e.At)
-		}
-	}
-}
-
 // loseEntries forgets the entries of a damaged record. Its messages are readable again, but the services may have passed them.
 func (m *model) loseEntries(lost *record) {
 	m.removals = slices.DeleteFunc(slices.Clone(m.removals), func(e entry) bool {
@@ -203,7 +183,7 @@ func (m *model) loseEntries(lost *record) {
 			return false
 		}
 		for _, r := range m.log {
-			if s := m.sent[r.Flag]; s != nil && waits(r) && removes(e, r) && (!isTimer(r) || r.PhysicalOffset < m.start) {
+			if s := m.sent[r.Flag]; s != nil && waits(r) && removes(e, r) && (!isTimer(r) || !m.has(r)) {
 				s.excused = true // a timer waits again, unless its record has expired
 			}
 		}

@@ -82,8 +82,8 @@ func (w *world) removeMessages(e entry, call func() error) (done bool) {
 	}
 	w.observe()
 	m.asked = m.asked[:len(m.asked)-1]
-	for _, r := range withClaims(m.live()) {
-		if !removes(e, r) {
+	for _, r := range withClaims(m.stored()) {
+		if !removes(e, r) || !m.serves(r) {
 			continue
 		}
 		i := slices.IndexFunc(m.removals, func(stored entry) bool { return removes(stored, r) })
@@ -127,9 +127,8 @@ func (w *world) removeAll() {
 	next := m.start + w.shape.SegmentSize
 	// Pending work that has ended meanwhile counts too, because the store looks again only in its next round.
 	keeps := func(r *record) bool {
-		hasValue := slices.ContainsFunc(m.values, func(e entry) bool { return e.At == r.PhysicalOffset }) // rolls are paced
 		return r.PhysicalOffset >= start && r.PhysicalOffset < next &&
-			(isMessage(r) && !m.hides(r) || m.livesInLight(r) || waits(r) || isJobRecord(r) || hasValue || holdsIDs && batchlog.IsTrailer(r))
+			(isMessage(r) && !m.hides(r) || m.livesInLight(r) || waits(r) || isJobRecord(r) || holdsIDs && batchlog.IsTrailer(r))
 	}
 	if next < end && !slices.ContainsFunc(m.log, keeps) {
 		fail("the log still starts at %d, although that segment has nothing live", m.start)
@@ -201,13 +200,14 @@ func (w *world) countMissed(f func()) {
 	for k := range unread { // the model may have yet to see what is counted already
 		unread[k] = slices.DeleteFunc(unread[k], func(r *record) bool {
 			q := parts.Reader().Queue(k.Topic, r.QueueID)
-			return r.PhysicalOffset < start || r.QueueOffset < parts.Removals().Floor(q)
+			first, _ := parts.InLog(q)
+			return r.PhysicalOffset < start && start > m.start || r.QueueOffset < first
 		})
 	}
 	wasDeleting := w.inDeletion() || len(m.asked) > 0
 	f()
 	for k, list := range unread {
-		gone := slices.DeleteFunc(list, func(r *record) bool { return r.PhysicalOffset >= m.start && !m.hides(r) })
+		gone := slices.DeleteFunc(list, func(r *record) bool { return m.serves(r) && !m.hides(r) })
 		if n := table.Of(k) - before[k]; n < int64(len(gone)) && w.unharmed() && !wasDeleting && !m.skipped {
 			fail("retention has taken %v from %v, but %d count as missed", numbers(gone), k, n)
 		}
@@ -215,7 +215,10 @@ func (w *world) countMissed(f func()) {
 }
 
 // inDeletion reports whether retention may be pausing between two segments.
-func (w *world) inDeletion() bool { return time.Since(w.deleting) <= 100*time.Millisecond }
+func (w *world) inDeletion() bool { return time.Since(w.deleting) <= longestPause }
+
+// longestPause is the longest time between two segments of a pass.
+const longestPause = 100 * time.Millisecond
 
 // keepUnconsumed runs f, which moves no offset. It checks that KeepUnconsumed holds meanwhile.
 func (w *world) keepUnconsumed(f func()) {
@@ -232,7 +235,7 @@ func (w *world) keepUnconsumed(f func()) {
 	w.keepLetters(func() { w.countMissed(f) })
 	for _, r := range unread {
 		copied := w.model.compacts(queue{topic: string(r.Topic)}) // the model of compaction checks what is served
-		if r.PhysicalOffset < w.model.start && !copied || w.model.hides(r) {
+		if !w.model.serves(r) && !copied || w.model.hides(r) {
 			fail("retention has taken the unconsumed #%d at %d", r.Flag, r.PhysicalOffset)
 		}
 	}
@@ -247,7 +250,7 @@ func (w *world) checkTrimmedByAge(before, now int64) {
 	hasJobs := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.jobs != nil })
 	afterYoung := map[queue]bool{}
 	for _, r := range w.model.log[:len(w.model.log)-len(w.model.live())] { // the call may have deleted them after its trims
-		afterYoung[queueOf(r)] = afterYoung[queueOf(r)] || !w.isOld(r, topicAge(string(r.Topic)), now) && !w.model.hides(r)
+		afterYoung[queueOf(r)] = afterYoung[queueOf(r)] || !w.isOld(r, topicAge(string(r.Topic)), now) && !w.model.hides(r) && !w.model.serves(r)
 	}
 	for _, r := range w.model.readable() {
 		topic := string(r.Topic)
@@ -292,8 +295,8 @@ func (w *world) setValues() {
 	}
 }
 
-// rollValues makes retention meet values, and sometimes a fault too.
-func (w *world) rollValues() {
+// expireValues makes retention meet values, and sometimes a fault too.
+func (w *world) expireValues() {
 	w.setValues()
 	w.flood()
 	if w.oneIn(2) {

@@ -163,32 +163,14 @@ func (w *world) isOld(r *record, age time.Duration, now int64) bool {
 	})
 }
 
-// leastAge returns the age that a message needs for the deletion of its segment now, or 0 if it needs none.
+// leastAge returns the age at which the rules or a call take any message, or 0.
 func (w *world) leastAge() (age time.Duration) {
-	const longestRun = 2 * time.Second // a run reads the clock only at its start
-	if w.limitsSize() || !w.unharmed() || time.Since(w.clock.moved) < longestRun && w.opts.Retention.MaxAge > 0 {
-		return 0
-	}
 	for _, rule := range []time.Duration{w.opts.Retention.MaxAge, w.expiring.OlderThan} {
 		if rule > 0 && (age == 0 || rule < age) {
 			age = rule
 		}
 	}
 	return age
-}
-
-// checkAgesOfDeleted checks that no message has lost its segment before its age.
-func (w *world) checkAgesOfDeleted(from int64) {
-	m := w.model
-	for _, r := range m.log {
-		if string(r.Topic) == keyedTopic && (m.keyed.on || m.keyed.unsure) {
-			continue // its segment may count as emptied; checkServed demands the live ones
-		}
-		at := r.PhysicalOffset
-		if s := m.segmentAt(at); at >= from && at < m.start && s.age > 0 && isMessage(r) && !m.hides(r) && !m.drops.has(r) && !w.mayBeOld(r, s.age, s.now) {
-			fail("#%d at %d was deleted before its age of %v: it shows %d, and the clock %d", r.Flag, at, s.age, r.StoreTimestamp, s.now)
-		}
-	}
 }
 
 // checkExpiredByAge checks that a call has left no old segment, of those that were full at a time and a physical offset.

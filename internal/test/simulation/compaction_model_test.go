@@ -65,9 +65,9 @@ func (c *compaction) before(end int64) compaction {
 	return c.without(func(u update) bool { return u.PhysicalOffset >= end })
 }
 
-// expire records that retention has deleted the log between two physical offsets.
-func (c *compaction) expire(from, to int64) {
-	expired := func(u update) bool { return !u.orphan && u.PhysicalOffset >= from && u.PhysicalOffset < to }
+// expire records that retention has taken some records from consumers.
+func (c *compaction) expire(isTaken func(*record) bool) {
+	expired := func(u update) bool { return !u.orphan && isTaken(u.record) }
 	for i, u := range c.updates {
 		c.updates[i].optional = u.optional || c.unsure && expired(u)
 		c.updates[i].expired = u.expired || !c.on && !c.unsure && expired(u)

@@ -144,7 +144,7 @@ func (w *world) putKeyless() {
 		return
 	}
 	w.setCompacted()
-	if w.model.keyed.on && res.PhysicalOffset >= w.model.start && w.healthy() {
+	if w.model.keyed.on && w.model.serves(&record{Topic: []byte(m.Topic), QueueID: m.QueueID, PhysicalOffset: res.PhysicalOffset}) && w.healthy() {
 		fail("a compacted topic has #%d, which has no key", m.Flag)
 	}
 	w.sync()

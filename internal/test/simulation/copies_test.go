@@ -38,7 +38,7 @@ func (m *model) view(end int64) *model {
 		whole = min(end, m.log[len(log)].PhysicalOffset)
 	}
 	return &model{
-		shape: m.shape, sent: m.sent, log: log, start: m.start, end: min(end, m.end), batches: batches, parts: m.parts, unsure: m.unsure,
+		shape: m.shape, sent: m.sent, log: log, holdings: m.holdings, end: min(end, m.end), batches: batches, parts: m.parts, unsure: m.unsure,
 		removals: entriesBefore(m.removals, whole), values: entriesBefore(m.values, whole), keyed: m.keyed.before(whole),
 		drops: m.drops.before(end),
 	}
@@ -100,6 +100,8 @@ func (w *world) feedReplica() {
 	o := w.store.Layout()
 	o.FS, o.NoIndex = memfs.New(), w.shape.NoIndex
 	m := w.model.view(w.model.end)
+	m.kept = shelf{} // it gets only the log
+	m.log = slices.DeleteFunc(m.log, func(r *record) bool { return r.PhysicalOffset < m.start && isTimer(r) })
 	m.batches = slices.DeleteFunc(m.batches, func(b *batch) bool { return !slices.Contains(m.live(), b.last()) })
 	for _, b := range m.batches { // a deletion lists only the offsets that the master had, and a lost trailer may have removed some
 		if w.model.skipped && len(b.offsets) > 0 && b.offsets[0].Offset < 0 {

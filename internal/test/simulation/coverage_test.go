@@ -73,7 +73,7 @@ func TestEveryCaseOfTheEndsIsReached(t *testing.T) {
 	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	missing := slices.Concat(
+	requireTraces(t, 2, slices.Concat(
 		combine([]string{"far true", "far false"}, ", queue exists ", []string{"true", "false"}),
 		combine([]string{"set"}, " by ", []string{"SetConsumerOffset", "a batch", "an edit of the file: clean true", "an edit of the file: clean false"}),
 		combine([]string{"past the end", "is lost"}, " after ", []string{"a clean stop", "a kill", "a power cut"}),
@@ -83,8 +83,12 @@ func TestEveryCaseOfTheEndsIsReached(t *testing.T) {
 			"hold true, offset kept true", "hold false, offset kept true", "hold false, offset kept false", "a read-only store finds the offset",
 			"the opening may meet a fault", "the opening finds a full disk", "idle true",
 		},
-	)
-	for seed := uint64(1); seed < 200 && len(missing) > 0; seed += 2 {
+	))
+}
+
+// requireTraces runs the seeds from 1 on, some apart, until their traces have shown some phrases.
+func requireTraces(t *testing.T, stride uint64, missing []string) {
+	for seed := uint64(1); seed < 100*stride && len(missing) > 0; seed += stride {
 		trace, v := run(t, seed, drawHistory(seed), nil)
 		require.Nil(t, v, "seed %d", seed)
 		text := strings.Join(trace, "\n")

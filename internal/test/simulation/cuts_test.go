@@ -199,7 +199,7 @@ func says(gone []string, word string) bool {
 func (m *model) isGone(s *sent, at int64) bool {
 	for _, r := range slices.Backward(m.log) {
 		if r.Flag == s.Flag && r.PhysicalOffset < at {
-			return waits(r) && r.PhysicalOffset < m.start
+			return waits(r) && !m.has(r)
 		}
 	}
 	return false
@@ -209,11 +209,6 @@ func (m *model) isGone(s *sent, at int64) bool {
 func (m *model) undo(at int64, gone []string) {
 	m.undoJobs(at)
 	m.strays.excuse()
-	for _, r := range m.log {
-		if r.PhysicalOffset >= at && says(gone, "ids of batches") {
-			m.loseMovedIDs(r)
-		}
-	}
 	if !says(gone, "compacted") {
 		m.undoUpdates(at)
 	}

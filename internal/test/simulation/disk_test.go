@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing/fstest"
 
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -66,6 +67,8 @@ type disk struct {
 	links   map[string]bool
 	// removing receives each segment of the log that the store gives up, even if its removal then fails.
 	removing func(start int64, b []byte)
+	// listing receives the list of kept files and the one that is about to replace it.
+	listing func(old, next *kept.List)
 	harm
 }
 
@@ -107,6 +110,7 @@ func (d *disk) strike(op crashfs.Op, name string) error {
 	d.fired, d.recent = append(d.fired, fmt.Sprintf("%s %s: %v", op, name, f.err)), true
 	d.lasting = d.lasting || f.err == syscall.EIO || op != crashfs.OpSyncDir && slices.Contains(writesAndSyncs, op)
 	ofLog := strings.HasPrefix(strings.TrimPrefix(name, layout.AsidePrefix), "commitlog") || name == "." // its first sync includes the parent
+	ofLog = ofLog && !layout.IsKept(name)
 	d.unsynced = d.unsynced || ofLog && (op == "open" || op == "map" || slices.Contains(writesAndSyncs, op))
 	return f.err
 }
@@ -163,6 +167,9 @@ func (d *disk) MkdirAll(name string, perm fs.FileMode) error {
 
 func (d *disk) Rename(oldname, newname string) error {
 	return d.call(crashfs.OpRename, newname, func() error {
+		if newname == layout.KeptList && d.listing != nil {
+			d.listing(must(kept.ReadList(d.power)), must(kept.DecodeList(readFile(d.power, oldname))))
+		}
 		d.links[newname], d.links[oldname] = d.links[oldname], false
 		return d.files().Rename(oldname, newname)
 	})

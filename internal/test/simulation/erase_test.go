@@ -19,11 +19,11 @@ func (w *world) eraseAny() {
 	defer w.open()
 	w.stop(pick(w, alive, alive, killed, powerCut))
 	m := w.model
-	candidates := slices.DeleteFunc(slices.Clone(m.live()), func(r *record) bool {
+	candidates := slices.DeleteFunc(slices.Clone(m.stored()), func(r *record) bool {
 		if s := m.sent[r.Flag]; s != nil && s.Topic == keyedTopic && (endOf(r) > m.durableEnd || keyOf(r) == "") {
 			return true // keptKey needs the record
 		}
-		return m.sent[r.Flag] == nil || m.sent[r.Flag].kind == recall || endOf(r) > m.keptEnd
+		return !m.has(r) || m.sent[r.Flag] == nil || m.sent[r.Flag].kind == recall || endOf(r) > m.keptEnd
 	})
 	if len(candidates) == 0 {
 		return
@@ -56,7 +56,11 @@ func (w *world) keptKey(r *record) bool {
 	if s.Topic != keyedTopic || !c.on && !c.unsure {
 		return false
 	}
-	if keyOf(w.model.scan(w.disk.power, r.PhysicalOffset, endOf(r))[0]) == keyOf(r) {
+	now := w.storedShelf().rows[rowKey{queueOf(r), r.PhysicalOffset}].bytes
+	if r.PhysicalOffset >= w.model.start {
+		now = w.model.scan(w.disk.power, r.PhysicalOffset, endOf(r))[0].AppendTo(nil)
+	}
+	if keyOf(new(must(commitlog.Decode(now)))) == keyOf(r) {
 		return true
 	}
 	if !c.unsure {

@@ -77,7 +77,7 @@ func (g *group) lead() {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for topic, ids := range g.next { // Restore has waited for a deletion, which may have rolled values
+	for topic, ids := range g.next { // Restore has waited for retention, which may have written trims or check points
 		for id, next := range ids {
 			raise(queue{topic, id}, next)
 		}

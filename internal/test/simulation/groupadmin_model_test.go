@@ -3,7 +3,6 @@ package simulation
 import (
 	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
@@ -58,7 +57,7 @@ func (m *model) acceptGroupChange(records []*record) {
 	}
 }
 
-func (m *model) canReplay(j *job) bool { return j.PhysicalOffset >= m.start && !m.hides(j.record) }
+func (m *model) canReplay(j *job) bool { return m.serves(j.record) && !m.hides(j.record) }
 
 // move applies a reset or a deletion.
 func (m *model) move(c *crew, s *groupChange) {
@@ -77,7 +76,7 @@ func (m *model) move(c *crew, s *groupChange) {
 		was := j.save(s.end)
 		switch {
 		case replays:
-			unsure := !s.sure || m.segmentAt(j.PhysicalOffset).bytes != nil // if its deletion came first, its retry stays
+			unsure := !s.sure || j.PhysicalOffset >= m.start && m.segmentAt(j.PhysicalOffset).bytes != nil || len(m.commits) > 0 // if its deletion came first, its retry stays
 			*j = job{record: j.record, earlier: was, changedAt: j.changedAt, excused: j.excused, repeats: j.repeats || unsure && j.touched()}
 			j.replayed, j.keyTakenUntil = s.end, was.keyTakenUntil // the worker of a cancelled job may still run
 			if mayStayCancelled := was.cancelledUnread && s.kind == popstate.MarkMoved; mayStayCancelled {
@@ -116,38 +115,16 @@ func (m *model) redrive(c *crew, s *groupChange, records []*record) {
 	}
 }
 
-// movesLetter reports whether a dead letter is a copy that retention has made. Its batch must end an earlier letter of the same job.
-func (m *model) movesLetter(c *crew, r *record) bool {
-	var marks []popstate.Mark
-	for _, other := range m.batchOf(r).records {
-		marks = append(marks, marksOf(other, c, popstate.MarkLetterMoved)...)
-	}
-	if len(marks) == 0 {
-		return false
-	}
-	first, moved := backlog.FirstLetterOf(r)
-	isReplaced := func(old *record) bool {
-		was, _ := backlog.FirstLetterOf(old)
-		return string(old.Topic) == string(r.Topic) && old.Flag == r.Flag && (was == first || !moved) &&
-			slices.ContainsFunc(marks, func(mark popstate.Mark) bool { return mark.Offset == old.QueueOffset })
-	}
-	if !slices.ContainsFunc(m.log, isReplaced) {
-		fail("the dead letter #%d at %d replaces none", r.Flag, r.PhysicalOffset)
-	}
-	return true
-}
-
-// lettersOf returns the dead letters of a group that the log has, and that were neither redriven nor cancelled.
+// lettersOf returns the dead letters of a group that the store has, and that were neither redriven nor cancelled.
 func (m *model) lettersOf(c *crew) (letters []*record) {
-	for _, r := range m.live() {
-		if string(r.Topic) == names.DeadLetterPrefix+c.name && !m.hides(r) {
+	for _, r := range m.log {
+		if string(r.Topic) == names.DeadLetterPrefix+c.name && m.has(r) && !m.hides(r) {
 			letters = append(letters, r)
 		}
 		for _, mark := range marksOf(r, c, popstate.MarkRedriven) {
 			letters = slices.DeleteFunc(letters, func(letter *record) bool { return letter.QueueOffset < mark.Offset })
 		}
-		for _, mark := range slices.Concat(marksOf(r, c, popstate.MarkLetterRedriven), marksOf(r, c, popstate.MarkLetterCancelled),
-			marksOf(r, c, popstate.MarkLetterMoved)) {
+		for _, mark := range slices.Concat(marksOf(r, c, popstate.MarkLetterRedriven), marksOf(r, c, popstate.MarkLetterCancelled)) {
 			letters = slices.DeleteFunc(letters, func(letter *record) bool { return letter.QueueOffset == mark.Offset })
 		}
 	}

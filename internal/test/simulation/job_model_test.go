@@ -28,7 +28,7 @@ type crew struct {
 	pops   bool
 	ranks  bool            // it goes by priority
 	holder context.Context // of the next pop, or nil
-	// receiving is set while the model has yet to learn of a handout. Retention may move the job before that.
+	// receiving is set while the model has yet to learn of a handout.
 	receiving bool
 
 	handles   bool         // see usesHandles
@@ -124,7 +124,7 @@ func (m *model) jobsOf(c *crew) (list []*job) {
 		if twin := seen[r.Flag]; twin != nil && m.sent[r.Flag].undone { // a worker cannot tell two deliveries of a timer apart
 			twin.excused, j.excused = true, true
 		}
-		j.dropped, j.hidden = j.dropped || j.handouts == 0 && r.PhysicalOffset < m.start, j.handouts == 0 && m.hides(r)
+		j.dropped, j.hidden = j.dropped || j.handouts == 0 && !m.serves(r), j.handouts == 0 && m.hides(r)
 		seen[r.Flag], list = j, append(list, j)
 	}
 	return list
@@ -184,19 +184,14 @@ func mayHoldJobs(r *record) bool {
 func (m *model) acceptJobCopy(r *record) {
 	c := m.crews[slices.IndexFunc(m.crews, func(c *crew) bool { return strings.Contains(string(r.Topic), c.name) })]
 	j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
-	waitsInLine := c.hasOrder() && !c.pops && r.QueueID == parkingQueue
 	switch dead := string(r.Topic) == names.DeadLetterPrefix+c.name; {
-	case dead && m.movesLetter(c, r):
-		if j.letter != nil {
-			j.letter = r
-		}
 	case j.erratic():
 		if dead {
 			j.letter = r
 		}
 	case j.PhysicalOffset < m.deletedAt(jobTopic):
 		fail("the job #%d is copied to %s after the deletion of its topic", r.Flag, r.Topic)
-	case !j.touched() && !c.receiving && !waitsInLine || j.finished():
+	case !j.touched() && !c.receiving || j.finished():
 		fail("the job #%d is copied to %s, although it is not open", r.Flag, r.Topic)
 	case dead && !j.mayBeRejected && j.handouts < c.MaxAttempts:
 		fail("the job #%d of %s is a dead letter after %d attempts", r.Flag, c.name, j.handouts)
@@ -247,10 +242,12 @@ func (m *model) eachJob(f func(*job)) {
 	}
 }
 
-// dropJobs records which jobs may go with a deleted record. Without force, those are the ones that count as unread.
-func (m *model) dropJobs(r *record, forced bool) {
+// dropJobs records which jobs may go with a record that consumers have lost. Those are the ones that count as unread, unless
+// force has taken it.
+func (m *model) dropJobs(r *record, byForce bool) {
 	m.eachJob(func(j *job) {
-		j.dropped = j.dropped || j.record == r && j.taken == 0 || j.source == r || forced && j.Flag == r.Flag
+		mayRestOnIt := j.Flag == r.Flag || isJobRecord(r) && !m.serves(j.record)
+		j.dropped = j.dropped || j.record == r && j.taken == 0 || j.source == r || byForce && mayRestOnIt
 	})
 }
 
@@ -289,7 +286,7 @@ func (m *model) goBack() {
 // nor from the gap that a cut or retention has left in the queues about jobs. Its groups then go back.
 func (m *model) loseJobRecord(lost *record) {
 	m.skippedAt = m.end
-	hasGap := m.wasCut || slices.ContainsFunc(m.ends.numbered, func(r *record) bool { return mayHoldJobs(r) && !slices.Contains(m.live(), r) })
+	hasGap := m.wasCut || slices.ContainsFunc(m.ends.numbered, func(r *record) bool { return mayHoldJobs(r) && !slices.Contains(m.stored(), r) })
 	if mayHoldJobs(lost) || hasGap {
 		m.goBack()
 	}
@@ -307,7 +304,7 @@ func (m *model) loseJobRecord(lost *record) {
 						j.source = r
 					}
 				}
-				j.dropped = j.dropped || j.source.PhysicalOffset < m.start || m.hides(j.source)
+				j.dropped = j.dropped || !m.serves(j.source) || m.hides(j.source)
 			}
 		}
 	}
@@ -323,8 +320,8 @@ func (m *model) copiesOf(c *crew, j *job) (all []*record) {
 	return all
 }
 
-// undoJobs records that a cut cannot bring back a job whose records are all deleted or cut. A parked copy counts only with its
-// check point. The first half of a broken batch may repeat jobs.
+// undoJobs records that a cut cannot bring back a job whose records are all deleted or cut.
+// The first half of a broken batch may repeat jobs.
 func (m *model) undoJobs(from int64) {
 	m.wasCut = true
 	if m.skipped && from <= m.searchedAt() { // the next search for skipped records meets the gaps of this cut
@@ -335,9 +332,9 @@ func (m *model) undoJobs(from int64) {
 			j.repeats = j.repeats || j.changedAt > from // an interrupted cut may have set the group back
 			for state := j; state != nil; state = state.earlier {
 				stays := func(r *record) bool {
-					return max(m.start, state.replayed) <= r.PhysicalOffset && r.PhysicalOffset < from && (r.QueueID != parkingQueue || m.hasPoint(r, from))
+					return state.replayed <= r.PhysicalOffset && r.PhysicalOffset < from && m.mayLeadTo(r, from)
 				}
-				state.dropped = state.dropped || j.PhysicalOffset < m.start && !slices.ContainsFunc(m.copiesOf(c, j), stays)
+				state.dropped = state.dropped || !m.mayLeadTo(j.record, from) && !slices.ContainsFunc(m.copiesOf(c, j), stays)
 			}
 		}
 	}
@@ -346,6 +343,11 @@ func (m *model) undoJobs(from int64) {
 			m.repeatJobs()
 		}
 	}
+}
+
+// mayLeadTo reports whether a group can find a record in a log that ends at a physical offset.
+func (m *model) mayLeadTo(r *record, end int64) bool {
+	return m.serves(r) || m.has(r) && m.hasPoint(r, end)
 }
 
 // searchedAt returns the physical offset of the mark which says that the store has searched for the last skip, or the end of the log.
@@ -364,7 +366,7 @@ func (m *model) searchedAt() int64 {
 // hasPoint reports whether a check point before a physical offset lists a record.
 func (m *model) hasPoint(r *record, before int64) bool {
 	return slices.ContainsFunc(m.log, func(stored *record) bool {
-		if stored.PhysicalOffset >= before || !isTimer(stored) || !isJobRecord(stored) {
+		if stored.PhysicalOffset >= before || !m.has(stored) || !isTimer(stored) || !isJobRecord(stored) {
 			return false
 		}
 		p := must(revive.Decode(string(message.Lookup(stored.Properties, message.PropertyTags)), stored.Body))

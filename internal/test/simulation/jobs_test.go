@@ -36,7 +36,7 @@ func (w *world) openQueue(c *crew) bool {
 	c.Invisible = pick(w, 300*time.Millisecond, 2*time.Second, 30*time.Second, 30*time.Second, 40*day)
 	w.say("%s opens, invisible for %v", c.name, c.Invisible)
 	opened := w.ok("workqueue.Open", c.open(w.store))
-	hasSaved := opened && w.unharmed()
+	hasSaved := opened && w.unharmed() && (w.group == nil || w.disk.space().inLife == plenty) // a group has no reserve
 	c.remembers = c.remembers || hasSaved
 	return opened
 }
@@ -108,7 +108,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	list, err := c.queue.take(ctx, n)
 	now, durable := w.now(), w.endLikePut()
 	for _, j := range w.model.jobsOf(c) {
-		j.mayBeReserved = j.mayBeReserved || !w.healthy() || w.faulty && j.PhysicalOffset < w.model.start // a fault may leave its unit
+		j.mayBeReserved = j.mayBeReserved || !w.healthy() || w.faulty && !w.model.serves(j.record) // a fault may leave its unit
 	}
 	if ctx.Err() != nil && err != nil {
 		w.settle()

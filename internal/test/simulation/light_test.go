@@ -62,6 +62,8 @@ func claimsOf(r *record) (claims []*record) {
 	return claims
 }
 
+func isClaim(r *record) bool { return names.IsLight(string(r.Topic)) }
+
 // withClaims returns some records, each followed by its claims.
 func withClaims(records []*record) (all []*record) {
 	for _, r := range records {
@@ -72,7 +74,7 @@ func withClaims(records []*record) (all []*record) {
 
 // inLight returns the messages that a light queue must offer. Only its own removals count.
 func (m *model) inLight(q queue) []*record {
-	return slices.DeleteFunc(withClaims(m.live()), func(r *record) bool { return queueOf(r) != q || m.hides(r) })
+	return slices.DeleteFunc(withClaims(m.stored()), func(r *record) bool { return queueOf(r) != q || !m.serves(r) || m.hides(r) })
 }
 
 // livesInLight reports whether a light queue still offers a record.

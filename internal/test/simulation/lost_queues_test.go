@@ -53,7 +53,9 @@ func (w *world) loseQueues() {
 		return
 	}
 	w.say("%s is lost after %s: idle %t", what, how, m.nextOffset(q) > 0 && len(m.storedIn(q)) == 0)
-	mustWarn := m.clean && slices.ContainsFunc(m.readable(), func(r *record) bool { return r.SysFlag.Queued() && within(w.unitFile(r), name) })
+	mustWarn := m.clean && slices.ContainsFunc(m.readable(), func(r *record) bool {
+		return r.SysFlag.Queued() && r.PhysicalOffset >= m.start && within(w.unitFile(r), name)
+	})
 	w.removeTree(name)
 	w.forgetEnds(name, saved)
 	// After a crash, opening finds a lost idle queue by the sum of all ends. A saved end stands in for the queue's files there, and
@@ -157,7 +159,7 @@ func (w *world) forgetEnds(lost string, saved *ends.Table) {
 		m.ends.shown[q] = min(m.ends.least(q), saved.Next(q.topic, q.id))
 		for _, r := range m.ends.numbered {
 			inLog := slices.ContainsFunc(m.live(), func(e *record) bool { return e.PhysicalOffset == r.PhysicalOffset })
-			if queueOf(r) == q && !inLog {
+			if queueOf(r) == q && !inLog && (r.PhysicalOffset >= m.start || !m.has(r)) {
 				m.ends.forgotten[r] = true
 			}
 		}
@@ -170,7 +172,7 @@ func TestAQueueThatKeepsOnlyAFileWithoutUnits(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	steps := []step{
 		{0, &operation{name: "put delayed", run: func(w *world) { w.put(w.drawMessage(delayed)) }}, 13117381723639480380},
-		{1, &operation{name: "roll timers", run: (*world).rollTimers}, 3880091277752241687},
+		{1, &operation{name: "expire timers", run: (*world).expireTimers}, 3880091277752241687},
 		{2, &operation{name: "lose queues", run: (*world).loseQueues}, 10267547533392218863},
 	}
 	trace, v := run(t, seed, steps, nil)

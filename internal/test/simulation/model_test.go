@@ -39,23 +39,19 @@ type place struct {
 
 // removedSegment is a file of the log as it was when the store removed it.
 type removedSegment struct {
-	bytes  []byte
-	forced bool // the store was allowed to delete pending messages
-	ruled  bool // a rule or a call may have selected it
-	rolls  bool // the store was able to write timers and values again
-
-	age time.Duration // that its messages had to have, or 0
-	now int64         // the store's clock, ms
+	bytes []byte
+	licence
 }
 
 // model says what the log may and must hold. It reads the log from the disk, accepts each record only with a reason, and
 // then takes these records as the truth for all readers. Offsets are physical.
 type model struct {
+	holdings
 	shape *rocketstore.Options
 	sent  map[int32]*sent
 
 	log        []*record // all that ever stayed in the log, including deleted records
-	start, end int64
+	end        int64
 	acks       map[int64]ack // acknowledged puts that have not appeared yet
 	keptEnd    int64         // up to here the log must survive a kill
 	durableEnd int64         // and up to here a power cut
@@ -85,6 +81,7 @@ type model struct {
 	mayBeOld func(r *record, age time.Duration, now int64) bool
 
 	removed  map[int64]removedSegment
+	commits  []licence   // of the lists that the store has written since the model has read one
 	deletes  bool        // a rule or a call has allowed the store to delete segments
 	forcing  atomic.Bool // and also pending messages
 	troubles int         // faults and unclean stops so far; each may skip queue offsets
@@ -140,7 +137,7 @@ func replacesDamage(r *record) bool {
 }
 
 // observe checks how the log of a running store has changed.
-func (m *model) observe(fsys mappedfile.FS, start, end int64) {
+func (m *model) observe(fsys mappedfile.FS, now holdings, end int64) {
 	records := m.scan(fsys, m.end, end)
 	m.partial = false
 	for i, r := range records {
@@ -154,60 +151,20 @@ func (m *model) observe(fsys mappedfile.FS, start, end int64) {
 	}
 	m.end, m.keptEnd = max(m.end, end), max(m.keptEnd, end)
 	m.checkShown()
-	if start > m.start {
-		m.deleted(start)
-	}
-}
-
-// deleted checks that the store was allowed to delete the log before start.
-func (m *model) deleted(start int64) {
-	if !m.deletes && len(m.removals) == 0 {
-		fail("the log before %d was deleted without a rule", start)
-	}
-	m.checkValuesRolled(start)
-	m.keyed.expire(m.start, start)
-	for _, r := range m.log {
-		at := r.PhysicalOffset
-		if at < m.start || at >= start {
-			continue
-		}
-		copied := string(r.Topic) == keyedTopic && (m.keyed.on || m.keyed.unsure) // checkServed demands the live ones
-		if !m.segmentAt(at).ruled && (isMessage(r) && !m.hides(r) && !m.drops.has(r) && !copied || m.livesInLight(r)) {
-			fail("the live #%d at %d was deleted without a rule", r.Flag, at)
-		}
-		forced := m.segmentAt(at).forced
-		m.dropJobs(r, forced)
-		if forced {
-			m.loseMovedIDs(r)
-		}
-		if forced && m.sent[r.Flag] != nil && m.sent[r.Flag].kind != timed {
-			m.sent[r.Flag].excused = true
-		}
-	}
-	for _, b := range m.batches {
-		if at := b.last().PhysicalOffset; at >= m.start && at < start && m.segmentAt(at).forced {
-			b.excused = true
-		}
-	}
-	for _, t := range m.waitingTimers() {
-		at := t.newest().PhysicalOffset
-		t.excused = at < start && m.segmentAt(at).forced && !m.segmentAt(at).rolls
-	}
-	m.start = start
-	m.checkFinished(start)
+	m.hold(now)
 }
 
 // segmentAt returns the removed segment that had a physical offset.
 func (m *model) segmentAt(at int64) removedSegment { return m.removed[at-at%m.shape.SegmentSize] }
 
 // recovered checks the log that an opening has found.
-func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
+func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report, found shelf) {
 	start, end := report.LogStart, report.LogEnd
 	if last := m.lastEndUpTo(m.keptEnd); end < last {
 		fail("acknowledged messages are lost: the log ends at %d, but had to reach %d; %v", end, last, report.Warnings)
 	}
 	m.cut(end)
-	m.observe(fsys, start, end)
+	m.observe(fsys, holdings{start, found}, end)
 	if m.partial {
 		fail("opening has kept the unfinished batch at %d", m.end)
 	}
@@ -216,9 +173,9 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 		c.asked = nil
 	}
 	m.keyed.startAt(start)
-	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
+	m.acks, m.onDamage = map[int64]ack{}, recovery.Refuse
 	m.synced(end)
-	m.checkFinished(start)
+	m.checkFinished(0)
 	if got, want := m.scan(fsys, start, end), m.live(); !slices.EqualFunc(got, want, sameRecord) {
 		fail("opening has changed the log: it has %v, and had %v", numbers(got), numbers(want))
 	}
@@ -253,7 +210,7 @@ func (m *model) cut(end int64) {
 	m.end, m.keptEnd, m.durableEnd = min(m.end, end), min(m.keptEnd, end), min(m.durableEnd, end)
 }
 
-// live returns the records that are not deleted.
+// live returns the records that the log still has.
 func (m *model) live() []*record {
 	i, _ := slices.BinarySearchFunc(m.log, m.start, func(r *record, at int64) int { return int(r.PhysicalOffset - at) })
 	return m.log[i:]
@@ -414,7 +371,7 @@ func (m *model) openTransactions() (open []*record) {
 			open = append(open, r)
 		}
 	}
-	return slices.DeleteFunc(open, func(r *record) bool { return r.PhysicalOffset < m.start })
+	return slices.DeleteFunc(open, func(r *record) bool { return !m.has(r) })
 }
 
 // namesTransaction reports whether the properties of a record link it to its half message.
@@ -422,7 +379,7 @@ func namesTransaction(r *record) bool {
 	return message.Lookup(r.Properties, message.PropertyUniqueKey) != nil || message.Lookup(r.Properties, message.PropertyPreparedQueueOffset) != nil
 }
 
-// checkFinished checks that nothing is pending for the messages whose newest waiting record lies before an offset.
+// checkFinished checks that nothing is pending for the messages whose newest waiting record is gone, or lies before an offset.
 func (m *model) checkFinished(before int64) {
 	m.checkTimersKept(before)
 	pending, halves := map[int32]*record{}, map[string]int32{}
@@ -444,7 +401,7 @@ func (m *model) checkFinished(before int64) {
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(pending)) {
-		if r := pending[number]; r.PhysicalOffset < before && !m.sent[number].excused && !m.hides(r) {
+		if r := pending[number]; (r.PhysicalOffset < before || !m.has(r)) && !m.sent[number].excused && !m.hides(r) {
 			fail("a message that was pending is lost: %v waited at %d in %s", m.sent[number], r.PhysicalOffset, r.Topic)
 		}
 	}

@@ -35,7 +35,7 @@ func operations() []operation {
 		{"put a timer", 8, (*world).putTimer},
 		{"cancel a timer", 3, (*world).cancelAny},
 		{"recall a timer", 2, (*world).recallAny},
-		{"roll timers", 1, (*world).rollTimers},
+		{"expire timers", 1, (*world).expireTimers},
 		{"count timers", 3, (*world).countTimers},
 		{"stay off for a month", 1, (*world).stayOff},
 		{"work on jobs", 8, (*world).work},
@@ -60,7 +60,7 @@ func operations() []operation {
 		{"undelete", 1, (*world).undelete},
 		{"messages grow old", 3, (*world).growOld},
 		{"set values", 3, (*world).setValues},
-		{"roll values", 1, (*world).rollValues},
+		{"expire values", 1, (*world).expireValues},
 		{"wait until durable", 2, (*world).waitDurable},
 		{"poll", 1, (*world).poll},
 		{"count messages", 2, (*world).countMessages},
@@ -229,7 +229,7 @@ func (w *world) putTogether() {
 
 // flood fills several segments at once. MaxBytes must hold unless something is pending.
 func (w *world) flood() {
-	pending := slices.ContainsFunc(w.model.live(), waits) || w.holdsIDs() // a delivery may start the deletion just before the check
+	pending := slices.ContainsFunc(w.model.stored(), waits) || w.holdsIDs() // a delivery may start the deletion just before the check
 	w.model.eachJob(func(j *job) { pending = pending || j.touched() && (j.erratic() || !j.finished()) })
 	pause := 1300 * time.Millisecond // if a full disk refuses all puts, the deletion waits for its next look
 	for range 4 + w.rng.IntN(12) {
@@ -243,9 +243,10 @@ func (w *world) flood() {
 	}
 	w.sleep(pause)
 	r, m := &w.opts.Retention, w.model
-	holdsSegments := pending || r.RefuseWhenFull || w.opts.Backup != nil || slices.ContainsFunc(m.live(), waits) || m.valueBytes() > w.shape.SegmentSize/3
-	if r.MaxBytes > 0 && r.FilesPerRound == 0 && !holdsSegments && w.healthy() && !w.faulty && !w.refusing && w.opts.MaxMessageSize == 0 && m.end-m.start > r.MaxBytes+2*w.shape.SegmentSize {
-		fail("the log has %d bytes, and MaxBytes is %d", m.end-m.start, r.MaxBytes)
+	taken := m.end - m.start + m.kept.list.Bytes()
+	holdsSegments := pending || r.RefuseWhenFull || w.opts.Backup != nil || slices.ContainsFunc(m.stored(), waits)
+	if r.MaxBytes > 0 && r.FilesPerRound == 0 && !holdsSegments && w.healthy() && !w.faulty && !w.refusing && w.opts.MaxMessageSize == 0 && taken > r.MaxBytes+2*w.shape.SegmentSize {
+		fail("the log and the kept files have %d bytes, and MaxBytes is %d", taken, r.MaxBytes)
 	}
 }
 

@@ -75,6 +75,7 @@ func (w *world) drawOptions() rocketstore.Options {
 	if w.model.ending {
 		o.HoldDelayed, o.Retention, o.Checks = false, rocketstore.Retention{}, rocketstore.Checks{}
 	}
+	o.Retention.NoKeptFiles = w.forbidsKept
 	w.model.deletes = w.model.deletes || o.Retention.Every > 0
 	w.model.ages = w.model.ages || o.Retention.TopicAge != nil
 	if !w.usesKeys || w.oneIn(4) {
@@ -110,6 +111,9 @@ func (w *world) drawRetention() rocketstore.Retention {
 	}
 	if w.oneIn(3) {
 		r.TopicAge = topicAge
+	}
+	if w.isUniform {
+		r.KeepUnconsumed, r.TopicAge = false, nil
 	}
 	r.Usage = func() (mappedfile.Usage, error) {
 		used := w.used.Load()

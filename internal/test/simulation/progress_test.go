@@ -1,8 +1,10 @@
 package simulation
 
 import (
+	"cmp"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -40,14 +42,15 @@ func (w *world) leave(free int64, greedy bool) {
 	w.say("the other program holds %d, greedy %t", w.disk.space().other, greedy)
 }
 
-// putLarge puts a message that takes a third of a segment, if the store allows that.
+// largeBody returns a third of a segment, if the store allows that.
+func (w *world) largeBody() int64 {
+	return min(w.shape.SegmentSize/3, int64(cmp.Or(w.opts.MaxMessageSize, math.MaxInt32))/2)
+}
+
+// putLarge puts a message with such a body.
 func (w *world) putLarge(k kind) error {
 	m := w.drawMessage(k)
-	size := w.shape.SegmentSize / 3
-	if limit := int64(w.opts.MaxMessageSize); limit > 0 {
-		size = min(size, limit/2)
-	}
-	m.Body, m.forged, m.tight, m.waited = make([]byte, size), false, true, w.waits(m)
+	m.Body, m.forged, m.tight, m.waited = make([]byte, w.largeBody()), false, true, w.waits(m)
 	res, err := w.store.Put(w.ctx, m.Message)
 	w.answered(m, res, err)
 	if errors.Is(err, rocketstore.ErrMessageIllegal) {
@@ -239,7 +242,7 @@ func (w *world) whyStuck() string {
 	return ""
 }
 
-// hasTooMuchPending reports whether a store on a full disk has had more pending than its reserve can move, and says so.
+// hasTooMuchPending reports whether a store on a full disk has had more pending than it can copy into its reserve, and says so.
 func (w *world) hasTooMuchPending(pending int64) bool {
 	if r := w.disk.space(); w.store == nil || r.size == 0 || pending < r.reserve/2 {
 		return false
@@ -248,7 +251,7 @@ func (w *world) hasTooMuchPending(pending int64) bool {
 	if health == nil || errors.Is(health, change.ErrLimit) {
 		return false
 	}
-	filled := w.model.pendingBytes() > (w.model.end-w.model.start)*2/3 // no deletion can help
+	filled := w.model.pendingBytes() > (w.model.end-w.model.start+w.model.kept.list.Bytes())*2/3 // no deletion can help
 	return filled || saysOwed(health.Error())
 }
 
@@ -258,6 +261,12 @@ func (w *world) followAdvice(why string, pending int64) {
 	refusal := why
 	if health != nil {
 		refusal = health.Error()
+	}
+	if w.forbidsKept && saysOwed(refusal) && strings.Contains(refusal, "NoKeptFiles") && len(w.pendingRecords()) > 0 {
+		w.say("a pending record holds its segment, so kept files are allowed")
+		w.forbidsKept, w.opts.Retention.NoKeptFiles = false, false
+		w.ok("SetRetention", w.store.SetRetention(w.ctx, w.opts.Retention))
+		return
 	}
 	fillsLimit := w.fillsLimit(refusal)
 	if fillsLimit && namesMaxBytes(refusal) {
@@ -284,17 +293,17 @@ func (w *world) followAdvice(why string, pending int64) {
 
 // waitingDelays returns the records of the delayed messages that must still arrive.
 func (m *model) waitingDelays() []*record {
-	return slices.DeleteFunc(slices.Clone(m.live()), func(r *record) bool {
+	return slices.DeleteFunc(slices.Clone(m.stored()), func(r *record) bool {
 		s := m.sent[r.Flag]
 		return s == nil || s.kind != delayed || s.excused || !waits(r) || m.hides(r) || m.wasFinished(r)
 	})
 }
 
-// pendingBytes returns the size of the records that the store must still deliver or move.
+// pendingBytes returns the size of the records that the store must still deliver.
 func (m *model) pendingBytes() (n int64) {
 	pending := append(m.openTransactions(), m.waitingDelays()...)
 	for _, t := range m.waitingTimers() {
-		pending = append(pending, t.newest())
+		pending = append(pending, t.stored)
 	}
 	m.eachJob(func(j *job) {
 		if j.touched() && j.isPending() {

@@ -1,24 +1,25 @@
 package simulation
 
 import (
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // This file says when MaxDisk, or MaxBytes under back pressure, may refuse a write. A full disk has its rules in room_test.go.
 //
 //   - Never, unless the write would come near the limit: isNearLimit.
 //   - Not for a moment while the promise of MaxDisk applies: checkPromise.
-//   - Not for good, once the faults are over and all work is done, unless timers and jobs fill the log's room: fillsLimit.
+//   - Not for good, once the faults are over and all work is done, unless pending records fill the log's room: fillsLimit.
 
 // promise follows the promise of MaxDisk: no put is refused while nothing holds a segment, and what must stay takes at most a third
 // of the limit. The model knows that only between two steps, so it judges a refusal after its step.
@@ -47,21 +48,12 @@ func (w *world) owesRoom() bool {
 	if !w.optionsPromiseRoom() || !w.unharmed() || w.disk.space().inLife > plenty || m.skipped {
 		return false
 	}
-	held := len(m.openTransactions())+len(m.waitingDelays()) > 0
-	m.eachJob(func(j *job) { // docs/limits.md names the jobs that have no room for the properties of a copy
-		const growth = 256
-		isFull := len(j.Properties)+growth > math.MaxInt16 || int64(j.Size)+growth > w.shape.SegmentSize
-		held = held || isFull && j.PhysicalOffset >= m.start
-	})
+	pins := func(r *record) bool { return w.forbidsKept || r.SysFlag.Transaction() == message.FlagPrepared }
+	held := w.forbidsKept && w.liveBytes() > 0 || slices.ContainsFunc(m.openTransactions(), pins)
 	passing := int64(0) // bytes that may have been pending during the step
 	for _, r := range m.log {
-		isNew := r.PhysicalOffset >= w.promise.seenTo
-		switch {
-		case isTimer(r) && isNew:
-			passing += int64(r.Size)
-		case isTimer(r):
-		case waits(r):
-			held = held || isNew || r.PhysicalOffset >= m.start && !m.wasFinished(r)
+		if waits(r) && r.PhysicalOffset >= w.promise.seenTo {
+			passing, held = passing+int64(r.Size), held || pins(r)
 		}
 	}
 	return !held && w.fitsPromise(passing)
@@ -108,7 +100,7 @@ func (w *world) newQueueBytes() int64 { return w.shape.QueueSegmentSize + 3*mapp
 // namesMaxBytes reports whether the text of a refusal blames MaxBytes.
 func namesMaxBytes(refusal string) bool { return strings.Contains(refusal, "Retention.MaxBytes") }
 
-// saysOwed reports whether the text of a refusal blames what the store must still deliver or move.
+// saysOwed reports whether the text of a refusal blames what the store must still deliver.
 func saysOwed(refusal string) bool { return strings.Contains(refusal, "still owes") }
 
 // isNearLimit reports whether the last write would have brought the store close to the limit that has refused it.
@@ -122,11 +114,11 @@ func (w *world) isNearLimit(what string, refusal error) bool {
 	if what == "Batch.Commit" || what == "AckIn" {
 		queues += 3 // for its head, its trailer and its values
 	}
-	kept := 4*segment + rules.MaxDisk/32 // for the next segment and the copies of a step
-	return rules.MaxDisk > 0 && w.disk.space().peak+bytes+max(1, queues)*w.newQueueBytes()+kept > rules.MaxDisk
+	spare := 4*segment + rules.MaxDisk/32 // for the next segment and the file of a step
+	return rules.MaxDisk > 0 && w.disk.space().peak+bytes+max(1, queues)*w.newQueueBytes()+spare > rules.MaxDisk
 }
 
-// fillsLimit reports whether timers and jobs leave no room under the limit that a refusal names, and the refusal says so.
+// fillsLimit reports whether pending records leave no room under the limit that a refusal names, and the refusal says so.
 // An earlier fault is no excuse.
 func (w *world) fillsLimit(refusal string) bool {
 	rules, segment, live := &w.opts.Retention, w.shape.SegmentSize, w.liveBytes()
@@ -159,13 +151,13 @@ func (w *world) hasGroups() bool {
 	})
 }
 
-// liveBytes returns the part of the log that retention must move. A record counts with its share of a segment, since it cannot span two.
+// liveBytes returns the size of the pending records. One in the log counts with its share of a segment, since it cannot span two.
 func (w *world) liveBytes() (n int64) {
 	const besideJob = 600 // its check point, and the heads of their batches
 	m, segment := w.model, w.shape.SegmentSize
 	add := func(size int64) { n += segment / max(1, segment/size) }
-	for _, t := range m.waitingTimers() {
-		add(int64(t.newest().Size))
+	for _, r := range w.pendingRecords() {
+		add(int64(r.Size) + kept.Overhead)
 	}
 	for _, c := range m.crews {
 		if c.jobs == nil {

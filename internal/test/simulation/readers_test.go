@@ -30,7 +30,7 @@ func (m *model) queued() map[queue][]*record {
 
 // storedIn returns the records of a queue that files may still hold, including removed ones.
 func (m *model) storedIn(q queue) []*record {
-	all := slices.Clone(m.live())
+	all := slices.DeleteFunc(slices.Clone(m.stored()), func(r *record) bool { return !m.has(r) })
 	if m.compacts(q) {
 		all = nil
 		for _, u := range m.keyed.updates {
@@ -74,6 +74,7 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 	r.light()
 	r.keys()
 	r.log()
+	r.kept()
 	r.values()
 	r.transactions()
 	if w.healthy() {
@@ -96,7 +97,7 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 		same = sameMessage
 	}
 	got = slices.DeleteFunc(got, func(rec *record) bool {
-		return !slices.ContainsFunc(want, func(e *record) bool { return same(e, rec) }) && r.awaitsRemoval(rec)
+		return !slices.ContainsFunc(want, func(e *record) bool { return same(e, rec) }) && (r.awaitsRemoval(rec) || r.awaitsMinimum(rec, q))
 	})
 	due := slices.DeleteFunc(slices.Clone(want), func(e *record) bool {
 		return r.awaitsFailedSync(e) && !slices.ContainsFunc(got, func(rec *record) bool { return same(e, rec) })
@@ -124,6 +125,13 @@ func (r reading) awaitsRemoval(rec *record) bool {
 	_, end := r.store.Bounds()
 	applied := entriesBefore(r.model.removals, end-r.store.Stats().Undispatched)
 	return !slices.ContainsFunc(applied, func(e entry) bool { return removes(e, rec) })
+}
+
+// awaitsMinimum reports whether consumers may still get a record that a pass has kept only for a service. The minimum of its queue
+// rises at the end of the run.
+func (r reading) awaitsMinimum(rec *record, q queue) bool {
+	row, isKept := r.model.kept.rows[rowKey{q, rec.PhysicalOffset}]
+	return r.store == r.world.store && isKept && !row.served && (r.inDeletion() || !r.unharmed())
 }
 
 func (r reading) queue(q queue, want []*record) {
@@ -247,7 +255,7 @@ func (r reading) keys() {
 		return
 	}
 	key := pick(r.world, "all", "key1", "key2")
-	want := slices.DeleteFunc(withProperty(r.model.readable(), message.PropertyKeys, key), func(rec *record) bool {
+	want := slices.DeleteFunc(withProperty(r.model.findable(), message.PropertyKeys, key), func(rec *record) bool {
 		tx := rec.SysFlag.Transaction()
 		return string(rec.Topic) != "Orders" || tx == message.FlagRollback || tx == message.FlagCommit && !r.store.Dialect().IndexesCommits
 	})
@@ -278,30 +286,53 @@ func (r reading) log() {
 			}
 		}
 	}, live)
-	if r.model.hides(first) {
-		if _, err := (*assembly.Store)(r.store).MessageAt(first.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotFound) && r.ok("MessageAt", err) && r.healthy() {
-			fail("MessageAt %d returns a removed message", first.PhysicalOffset)
-		}
-		return
-	}
-	if raw, err := (*assembly.Store)(r.store).RawAt(first.PhysicalOffset); r.ok("RawAt", err) && !bytes.Equal(raw, first.AppendTo(nil)) {
-		fail("RawAt %d returns other bytes", first.PhysicalOffset)
-	}
-	if m, err := (*assembly.Store)(r.store).MessageAt(first.PhysicalOffset); r.ok("MessageAt", err) && !bytes.Equal(m.Body, first.Body) {
-		fail("MessageAt %d returns another body", first.PhysicalOffset)
-	}
-	if m, at, err := r.store.Lookup(first.ID()); r.ok("Lookup", err) && (at != first.PhysicalOffset || m.Flag != first.Flag) {
-		fail("Lookup of the record at %d returns #%d", first.PhysicalOffset, m.Flag)
-	}
+	r.byID(first)
 	last := live[len(live)-1].PhysicalOffset
 	if at, err := (*assembly.Store)(r.store).LastRecord(r.ctx); r.ok("LastRecord", err) && r.healthy() && at >= 0 && at < last {
 		fail("LastRecord returns %d, want %d", at, last)
 	}
 }
 
+// kept asks for a record before the log. It exists only if the list names it.
+func (r reading) kept() {
+	m := r.model
+	before := m.log[:len(m.log)-len(m.live())]
+	if len(before) == 0 {
+		return
+	}
+	for _, rec := range m.keptRecords() {
+		if !m.drops.has(rec) {
+			r.byID(rec)
+		}
+	}
+	rec := before[len(r.trace)%len(before)] // a further draw would change the pinned seeds
+	if _, err := (*assembly.Store)(r.store).RawAt(rec.PhysicalOffset); err == nil && !m.kept.at[rec.PhysicalOffset] {
+		fail("RawAt %d returns a record that the list lacks", rec.PhysicalOffset)
+	}
+}
+
+// byID reads a record that the store has.
+func (r reading) byID(rec *record) {
+	if r.model.hides(rec) {
+		if _, err := (*assembly.Store)(r.store).MessageAt(rec.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotFound) && r.ok("MessageAt", err) && r.healthy() {
+			fail("MessageAt %d returns a removed message", rec.PhysicalOffset)
+		}
+		return
+	}
+	if raw, err := (*assembly.Store)(r.store).RawAt(rec.PhysicalOffset); r.ok("RawAt", err) && !bytes.Equal(raw, rec.AppendTo(nil)) {
+		fail("RawAt %d returns other bytes", rec.PhysicalOffset)
+	}
+	if m, err := (*assembly.Store)(r.store).MessageAt(rec.PhysicalOffset); r.ok("MessageAt", err) && !bytes.Equal(m.Body, rec.Body) {
+		fail("MessageAt %d returns another body", rec.PhysicalOffset)
+	}
+	if m, at, err := r.store.Lookup(rec.ID()); r.ok("Lookup", err) && (at != rec.PhysicalOffset || m.Flag != rec.Flag) {
+		fail("Lookup of the record at %d returns #%d", rec.PhysicalOffset, m.Flag)
+	}
+}
+
 func (r reading) transactions() {
 	var got []*record
-	live := r.model.live()
+	live := r.model.stored()
 	for tx, err := range r.store.OpenTransactions(r.ctx) {
 		if !r.ok("OpenTransactions", err) {
 			return

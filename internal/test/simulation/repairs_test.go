@@ -110,7 +110,6 @@ func (w *world) damage(r *record) {
 
 // lose removes a damaged record from the model.
 func (m *model) lose(r *record) {
-	m.loseMovedIDs(r)
 	m.skipped, m.lost = true, append(m.lost, r)
 	m.loseTimerEnd(r)
 	m.loseOriginals(r.PhysicalOffset, r.PhysicalOffset+1)

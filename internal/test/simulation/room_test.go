@@ -32,7 +32,7 @@ type shortage int
 const (
 	plenty     shortage = iota
 	noPuts              // ordinary puts may fail, and nothing else
-	noPayments          // half: deliveries, acknowledgements and moves may fail too
+	noPayments          // half: deliveries and acknowledgements may fail too
 	noRemovals          // seven eighths
 	noReserve           // anything may fail
 )

@@ -24,6 +24,7 @@ func (w *world) changeRetention() {
 	}
 	// The model judges each deletion by one set of rules, so a moment without any lies between the two.
 	for _, r := range []rocketstore.Retention{{KeepUnconsumed: w.opts.Retention.KeepUnconsumed}, r} {
+		r.NoKeptFiles = w.forbidsKept
 		w.observe()
 		w.say("SetRetention %v %d B, ratios %v %v %v, ages %t, keep %t", r.MaxAge, r.MaxBytes, r.DiskRatio, r.ForceRatio, r.RefuseRatio, r.TopicAge != nil, r.KeepUnconsumed)
 		hasRules := r.Every > 0 || r.DiskRatio > 0 || r.ForceRatio > 0 // the ratios of a member may be its only rules

@@ -87,6 +87,12 @@ func drawHistory(seed uint64) []step {
 	if movesEnds(seed) {
 		all = append(all, endOperations()...)
 	}
+	if !isOlder(seed) {
+		all = append(all, passOperations()...)
+	}
+	if isUniform(seed) {
+		all = uniformOperations(all)
+	}
 	for _, op := range all {
 		pool = append(pool, slices.Repeat([]*operation{&op}, op.weight*[]int{0, 1, 1, 3}[rng.IntN(4)])...)
 	}
@@ -94,7 +100,7 @@ func drawHistory(seed uint64) []step {
 	for i := range steps {
 		steps[i] = step{i, pool[rng.IntN(len(pool))], rng.Uint64()}
 	}
-	if changesGroups(seed) { // at the end, so that the seeds of TestHistoriesWithRareMeetings keep their histories
+	if changesGroups(seed) && !isUniform(seed) { // at the end, so that the seeds of TestHistoriesWithRareMeetings keep their histories
 		for range 3 {
 			steps = append(steps, step{len(steps), &operation{name: "change a group under its reader", run: (*world).overtake}, rng.Uint64()})
 		}
@@ -105,7 +111,7 @@ func drawHistory(seed uint64) []step {
 // violation is a broken promise. The first line of its format names the kind.
 type violation struct{ kind, text string }
 
-// mostRecords ends a history early. Retention may roll timers and jobs every second, and the model's cost is quadratic.
+// mostRecords ends a history early. The model's cost is quadratic.
 const mostRecords = 2000
 
 // run runs steps in a new world. It returns what happened, and the first violation.
@@ -218,7 +224,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for _, meetings := range []map[uint64]string{rareMeetings, earlyMeetings} {
+	for _, meetings := range []map[uint64]string{passMeetings, rareMeetings, earlyMeetings} {
 		for seed, meeting := range meetings {
 			if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 				t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
@@ -227,11 +233,19 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	}
 }
 
-// rareMeetings takes the seed of each new finding.
+// passMeetings takes the seed of each new finding.
+var passMeetings = map[uint64]string{}
+
+// isOlder reports whether a seed was pinned before passOperations. It keeps its history.
+func isOlder(seed uint64) bool { return rareMeetings[seed]+earlyMeetings[seed]+endMeetings[seed] != "" }
+
+// rareMeetings holds seeds whose histories lack passOperations. Add none: an entry here changes what a seed draws.
 var rareMeetings = map[uint64]string{
 	122117:    "the sync of fillers fails, and a full disk postpones the unit after them",
 	122291:    "recovery skips a dead letter, and a cut then leaves a gap among the timers",
 	122856:    "the same for the last record of a segment, before any search for lost jobs",
+	123807:    "back pressure, and pending records that fill a tiny MaxBytes",
+	124027:    "the same",
 	91210187:  "erase blanks the last error of a job in its copy and in its marks",
 	610081:    "a cursor passes trimmed messages, and a skip then takes the record of the trim",
 	33000037:  "two large timers fill MaxBytes under back pressure",

@@ -355,43 +355,45 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for seed, meeting := range map[uint64]string{
-		8502213: "a copy, and a gap in the compacted queue of a deleted topic",
-		8600787: "a lost queue of delayed messages, and a replay that a full disk postpones",
-		8601909: "a crash while opening rebuilds an old queue that was lost after a clean stop",
-		8700007: "the expired journal of jobs is lost with its folder, and the timers have a gap",
-		9100795: "a queue is lost after a clean stop, and a crash follows the creation of the abort file",
-		9200905: "a skip has taken a renewed half message, and a cut follows",
-		9300929: "retention deletes an id that has left its writer's window, during a commit of that id",
-		9400707: "a compacted queue is lost after its messages have expired, and its copies fill the disk",
-		9500109: "a compacted queue is lost, and only a trim shows its end",
-		9500347: "a queue with a saved end is lost, and a full disk postpones the replay",
-		9521097: "the last put before the faults end cannot map its segment",
-		9530571: "a cut takes back an offset in the gap after a queue's expired messages",
-		9530697: "a cut takes back an offset past the end of a queue whose messages have expired since",
-		9544579: "a timer waits again after a skip of its done list, and retention moves it past its first delivery",
-		9551935: "a member leaves a group past the end, and a follower copies its store",
-		9563949: "a full disk postpones the rebuild of a compacted queue, and the clock has gone back",
-		9570465: "a full disk postpones the rebuild of a compacted queue whose topic was deleted and made again",
-		9584577: "a power cut fills the holes of the compaction logs while the queues are lost",
-		9585399: "a cut takes the whole log, of which a group has read a message",
-		9586367: "a checkpoint follows a postponed replay while a queue has only a saved end, and a unit is zeroed",
-
-		31100473: "an edit of the offsets file, and a Truncate across a topic's deletion that is killed before it cuts",
-		32101373: "a member leaves a group past the end, and an earlier backup is restored",
-		32300763: "an export of a recreated compacted topic whose deletion has expired, and a clock that has gone back",
-		32300555: "a topic is deleted while a worker has a job whose message was deleted by force",
-		32403485: "an export of a queue that has lost its folder, and whose end only a trim still names",
-		32501575: "a skip takes a retry copy between two others, and TopicAge reaches its original before a worker comes",
-		32700055: "a deleted topic that had only a timer loses its folder, and another spelling of its name takes it",
-		32103791: "retention moves a job under a dispatch limit, and the job's time ends before its copy has a unit",
-		97120337: "a full disk postpones the replay of half messages whose op messages are in their queue",
-		97121026: "a snapshot with a moved id is opened with a shorter window",
-		97121953: "a cut takes the damaged copy of a moved id",
-		97123344: "a skip takes a done list, so a released job comes twice, and why names both",
-	} {
+	for seed, meeting := range endMeetings {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
 		}
 	}
+}
+
+var endMeetings = map[uint64]string{
+	8502213: "a copy, and a gap in the compacted queue of a deleted topic",
+	8600787: "a lost queue of delayed messages, and a replay that a full disk postpones",
+	8601909: "a crash while opening rebuilds an old queue that was lost after a clean stop",
+	8700007: "the expired journal of jobs is lost with its folder, and the timers have a gap",
+	9100795: "a queue is lost after a clean stop, and a crash follows the creation of the abort file",
+	9200905: "a skip has taken a renewed half message, and a cut follows",
+	9300929: "retention deletes an id that has left its writer's window, during a commit of that id",
+	9400707: "a compacted queue is lost after its messages have expired, and its copies fill the disk",
+	9500109: "a compacted queue is lost, and only a trim shows its end",
+	9500347: "a queue with a saved end is lost, and a full disk postpones the replay",
+	9521097: "the last put before the faults end cannot map its segment",
+	9530571: "a cut takes back an offset in the gap after a queue's expired messages",
+	9530697: "a cut takes back an offset past the end of a queue whose messages have expired since",
+	9544579: "a timer waits again after a skip of its done list, and retention moves it past its first delivery",
+	9551935: "a member leaves a group past the end, and a follower copies its store",
+	9563949: "a full disk postpones the rebuild of a compacted queue, and the clock has gone back",
+	9570465: "a full disk postpones the rebuild of a compacted queue whose topic was deleted and made again",
+	9584577: "a power cut fills the holes of the compaction logs while the queues are lost",
+	9585399: "a cut takes the whole log, of which a group has read a message",
+	9586367: "a checkpoint follows a postponed replay while a queue has only a saved end, and a unit is zeroed",
+
+	31100473: "an edit of the offsets file, and a Truncate across a topic's deletion that is killed before it cuts",
+	32101373: "a member leaves a group past the end, and an earlier backup is restored",
+	32300763: "an export of a recreated compacted topic whose deletion has expired, and a clock that has gone back",
+	32300555: "a topic is deleted while a worker has a job whose message was deleted by force",
+	32403485: "an export of a queue that has lost its folder, and whose end only a trim still names",
+	32501575: "a skip takes a retry copy between two others, and TopicAge reaches its original before a worker comes",
+	32700055: "a deleted topic that had only a timer loses its folder, and another spelling of its name takes it",
+	32103791: "retention moves a job under a dispatch limit, and the job's time ends before its copy has a unit",
+	97120337: "a full disk postpones the replay of half messages whose op messages are in their queue",
+	97121026: "a snapshot with a moved id is opened with a shorter window",
+	97121953: "a cut takes the damaged copy of a moved id",
+	97123344: "a skip takes a done list, so a released job comes twice, and why names both",
 }

@@ -11,14 +11,12 @@ import (
 // timer is what the log says about a timed message.
 type timer struct {
 	*sent
-	records []*record // its first record, and the rolled copies
-	end     *record   // its delivery, its recall, the done list of its cancellation or the deletion of its topic; nil while it waits
+	stored *record // in which it waits
+	end    *record // its delivery, its recall, the done list of its cancellation or the deletion of its topic; nil while it waits
 }
 
-func (t *timer) newest() *record { return t.records[len(t.records)-1] }
-
 // latest returns the time in ms from which the timer is overdue. A delay may count from the record's store time.
-func (t *timer) latest() int64 { return max(t.due, t.records[0].StoreTimestamp+t.delay) }
+func (t *timer) latest() int64 { return max(t.due, t.stored.StoreTimestamp+t.delay) }
 
 func isTimer(r *record) bool    { return string(r.Topic) == names.TimerTopic }
 func isDoneList(r *record) bool { return string(r.Topic) == names.TimerDoneTopic }
@@ -47,7 +45,7 @@ func (m *model) timers() (list []*timer) {
 		case catalog.Is(r):
 			for _, e := range m.removals {
 				for i := 0; e.At == r.PhysicalOffset && i < len(list); i++ {
-					if removes(e, list[i].newest()) {
+					if removes(e, list[i].stored) {
 						end(list[i], r)
 					}
 				}
@@ -56,14 +54,8 @@ func (m *model) timers() (list []*timer) {
 			end(bySent[s.target], r)
 		case s == nil || s.kind != timed || isJobCopy(r):
 		case isTimer(r):
-			t := bySent[s]
-			if t == nil {
-				t = &timer{sent: s}
-				bySent[s], list = t, append(list, t)
-			} else {
-				delete(byOffset, t.newest().QueueOffset)
-			}
-			t.records, byOffset[r.QueueOffset] = append(t.records, r), t
+			t := &timer{sent: s, stored: r}
+			bySent[s], byOffset[r.QueueOffset], list = t, t, append(list, t)
 		case bySent[s] != nil:
 			bySent[s].end = r
 		}
@@ -89,10 +81,10 @@ func (m *model) waitingTimers() []*timer {
 // reviveLag returns by how many ms the timers of work queues are overdue.
 func (m *model) reviveLag(now int64) (lag int64) {
 	var done []int64
-	for _, r := range slices.Backward(m.live()) {
+	for _, r := range slices.Backward(m.log) {
 		if isDoneList(r) {
 			done = append(done, doneBy(r)...)
-		} else if isTimer(r) && isJobRecord(r) && !slices.Contains(done, r.QueueOffset) {
+		} else if isTimer(r) && isJobRecord(r) && m.has(r) && !slices.Contains(done, r.QueueOffset) {
 			t, _ := timerindex.Parse(r)
 			lag = max(lag, now-t.Due)
 		}
@@ -100,7 +92,7 @@ func (m *model) reviveLag(now int64) (lag int64) {
 	return lag
 }
 
-// inPass reports whether a record belongs to a batch in which the store delivers, rolls or cancels timers.
+// inPass reports whether a record belongs to a batch in which the store delivers or cancels timers.
 func (m *model) inPass(r *record) bool {
 	b := m.batchOf(r)
 	return b != nil && isDoneList(b.last())
@@ -109,7 +101,7 @@ func (m *model) inPass(r *record) bool {
 // acceptDone checks that a done list ends no timer that still has to arrive.
 func (m *model) acceptDone(r *record) {
 	for _, t := range m.waitingTimers() {
-		if !t.ended && slices.Contains(doneBy(r), t.newest().QueueOffset) {
+		if !t.ended && slices.Contains(doneBy(r), t.stored.QueueOffset) {
 			fail("the done list at %d ends %v, which nobody has cancelled", r.PhysicalOffset, t)
 		}
 	}
@@ -123,16 +115,16 @@ func (m *model) acceptTimed(r *record, s *sent) {
 		if t != nil || !isTimer(r) || m.batchOf(r) != s.batch {
 			fail("%v is stored in %s without a reason", s, r.Topic)
 		}
-	case s.kind == recall || !isTimer(r) && queueOf(r) != queue{s.Topic, s.QueueID}:
+	case s.kind == recall || queueOf(r) != queue{s.Topic, s.QueueID}:
 		fail("%v arrived in %v", s, queueOf(r))
-	case !isTimer(r) && r.StoreTimestamp < s.due:
+	case r.StoreTimestamp < s.due:
 		fail("%v arrived %d ms before its time", s, s.due-r.StoreTimestamp)
 	case s.excused && (t == nil || t.end == nil || t.end.Flag != s.Flag || s.undone):
 	case t == nil:
 		fail("%v is copied, but never waited", s)
 	case t.end == nil:
 		m.checkTimerOrder(r, t)
-	case !isTimer(t.end) || !isTimer(r) && t.end.StoreTimestamp < s.due: // a roll may overtake a recall, and a recall may be late
+	case !isTimer(t.end) || t.end.StoreTimestamp < s.due: // a recall may be late
 		fail("%v is copied to %.20s after its end at %d in %.20s", s, r.Topic, t.end.PhysicalOffset, t.end.Topic)
 	}
 }
@@ -140,16 +132,16 @@ func (m *model) acceptTimed(r *record, s *sent) {
 // checkTimerOrder checks that one pass delivers in the order of time.
 func (m *model) checkTimerOrder(r *record, t *timer) {
 	for _, e := range m.parts[r] {
-		if s := m.sent[e.Flag]; s != nil && !isTimer(r) && s.due > t.latest() {
+		if s := m.sent[e.Flag]; s != nil && s.due > t.latest() {
 			fail("%v arrived after the later %v", t, s)
 		}
 	}
 }
 
-// checkTimersKept checks that no timer waits before an offset.
+// checkTimersKept checks that no waiting timer is gone, or lies before an offset.
 func (m *model) checkTimersKept(before int64) {
 	for _, t := range m.waitingTimers() {
-		if at := t.newest().PhysicalOffset; at < before {
+		if at := t.stored.PhysicalOffset; at < before || !m.has(t.stored) {
 			fail("a timer is lost: %v waited at %d", t, at)
 		}
 	}
@@ -159,7 +151,7 @@ func (m *model) checkTimersKept(before int64) {
 func (m *model) loseTimerEnd(lost *record) {
 	named := func(r *record) bool { return isDoneList(lost) && slices.Contains(doneBy(lost), r.QueueOffset) }
 	for _, t := range m.timers() {
-		t.undone = t.undone || slices.ContainsFunc(t.records, named)
+		t.undone = t.undone || named(t.stored)
 		t.excused = t.excused || t.end == lost || t.undone
 	}
 }

@@ -59,11 +59,11 @@ func (w *world) putTimer() {
 	w.cancel(m, res.PhysicalOffset)
 }
 
-// cancelAny cancels a timer by its first or its present record, or tries that with another record.
+// cancelAny cancels a timer, or tries that with another record.
 func (w *world) cancelAny() {
 	if list := pick(w, w.model.timers(), w.model.waitingTimers()); len(list) > 0 && !w.oneIn(8) {
 		t := pick(w, list...)
-		w.cancel(t.sent, pick(w, t.records[0], t.records[0], t.newest()).PhysicalOffset)
+		w.cancel(t.sent, t.stored.PhysicalOffset)
 	} else if others := slices.DeleteFunc(slices.Clone(w.model.log), isTimer); len(others) > 0 {
 		at := pick(w, others...).PhysicalOffset
 		if err := w.store.CancelTimer(w.ctx, at); !errors.Is(err, rocketstore.ErrNotFound) && w.ok("CancelTimer", err) {
@@ -99,7 +99,7 @@ func (w *world) cancel(m *sent, at int64) {
 // cancelledSince reports whether a done list from an offset on has ended a timer without its delivery.
 func (m *model) cancelledSince(from int64, t *timer) bool {
 	return t.end.Flag != t.Flag && slices.ContainsFunc(m.log, func(r *record) bool {
-		return r.PhysicalOffset >= from && isDoneList(r) && slices.Contains(doneBy(r), t.newest().QueueOffset)
+		return r.PhysicalOffset >= from && isDoneList(r) && slices.Contains(doneBy(r), t.stored.QueueOffset)
 	})
 }
 
@@ -115,7 +115,7 @@ func (w *world) recallAny() {
 	if w.oneIn(6) {
 		m.target, m.due = nil, t.due+1000
 	}
-	key := message.Lookup(t.newest().Properties, message.PropertyUniqueKey)
+	key := message.Lookup(t.stored.Properties, message.PropertyUniqueKey)
 	m.set(timerindex.PropertyRecall, fmt.Sprintf("%s%s", pick(w, "", t.Topic+"+"), key))
 	m.SetDeliverAt(time.UnixMilli(m.due))
 	m.waited = w.waits(m)
@@ -124,8 +124,8 @@ func (w *world) recallAny() {
 	w.answered(m, res, err)
 }
 
-// rollTimers makes retention meet a timer, and sometimes a fault too.
-func (w *world) rollTimers() {
+// expireTimers makes retention meet a timer, and sometimes a fault too.
+func (w *world) expireTimers() {
 	w.putTimer()
 	w.flood()
 	if w.oneIn(2) {
@@ -172,7 +172,7 @@ func (w *world) checkTimerStats(s *rocketstore.Store, m *model) {
 	queued, _ := s.Queue(names.TimerTopic, 0)
 	untrimmed := s == w.store && w.inDeletion() // a run trims the queues after its last segment
 	for _, r := range m.log {
-		counts := r.PhysicalOffset >= m.start || untrimmed && r.QueueOffset >= queued.Min
+		counts := m.has(r) || untrimmed && r.QueueOffset >= queued.Min
 		if sent := m.sent[r.Flag]; sent != nil && sent.excused && isTimer(r) && counts {
 			unsure++
 		}
@@ -188,7 +188,7 @@ func (w *world) checkTimerStats(s *rocketstore.Store, m *model) {
 	mostLag = m.reviveLag(w.now())
 	for _, t := range waiting {
 		leastLag, mostLag = max(leastLag, w.now()-t.latest()), max(mostLag, w.now()-t.due)
-		if r := t.newest(); r.PhysicalOffset < oldest {
+		if r := t.stored; r.PhysicalOffset < oldest {
 			oldest, age = r.PhysicalOffset, max(0, w.now()-r.StoreTimestamp)
 		}
 	}
@@ -200,7 +200,7 @@ func (w *world) checkTimerStats(s *rocketstore.Store, m *model) {
 // promote lets a closed copy of the store take over, years later. Exactly the waiting timers must arrive. It must have the
 // values, and bring no removed message back.
 func (w *world) promote(what string, o rocketstore.Options, m *model) {
-	if !slices.ContainsFunc(m.live(), isTimer) && len(m.removals)+len(m.values) == 0 {
+	if !slices.ContainsFunc(m.stored(), isTimer) && len(m.removals)+len(m.values) == 0 {
 		return
 	}
 	o.HoldDelayed, o.Now = false, func() int64 { return w.now() - w.clock.wrong + afterAllTimers.Milliseconds() }

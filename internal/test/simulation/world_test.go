@@ -46,6 +46,8 @@ type world struct {
 
 	usesKeys      bool // the history has keyedTopic
 	usesLight     bool
+	forbidsKept   bool
+	isUniform     bool
 	usesOrderKeys bool
 	holds         bool // the next life must be able to truncate
 
@@ -68,19 +70,20 @@ type world struct {
 
 // life is the time from one Open to the next.
 type life struct {
-	opts     rocketstore.Options
-	store    *rocketstore.Store        // nil while it is stopped
-	group    *group                    // nil for a lone store
-	refusing bool                      // the disk has been above RefuseRatio
-	faulty   bool                      // a call has failed
-	expiring rocketstore.ExpireOptions // of the call that is under way
-	deleting time.Time                 // when a segment was last removed
+	opts      rocketstore.Options
+	store     *rocketstore.Store        // nil while it is stopped
+	group     *group                    // nil for a lone store
+	refusing  bool                      // the disk has been above RefuseRatio
+	faulty    bool                      // a call has failed
+	expiring  rocketstore.ExpireOptions // of the call that is under way
+	deleting  time.Time                 // when a segment was last removed, or the list replaced
+	overLimit bool                      // a limit on size may have been the reason
 }
 
 func newWorld(seed uint64, log io.Writer) *world {
-	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed)}
+	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed) && !isUniform(seed)}
 	w.stopping = w.ctx
-	w.backPressure = seed%4 != 0
+	w.backPressure, w.forbidsKept, w.isUniform = seed%4 != 0, forbidsKept(seed), isUniform(seed)
 	if seed%3 == 1 {
 		ended, cancel := context.WithCancel(w.ctx)
 		cancel()
@@ -100,16 +103,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	}
 	space := w.drawRoom(isSmall(seed))
 	w.disk = &disk{power: crashfs.New(space.files), room: space, rules: systemOf(seed), boot: w.rng.IntN(2), links: map[string]bool{}}
-	w.disk.removing = func(start int64, b []byte) {
-		forced := w.model.forcing.Load()
-		now, shown := time.Now(), w.now()
-		w.later(func() {
-			w.offsite.pressed = w.offsite.pressed || forced || !w.unharmed()
-			// After a fault, the store may finish the deletion of an earlier call.
-			ruled := w.limitsSize() || w.opts.Retention.MaxAge > 0 || w.expiring.OlderThan > 0 || w.model.deletes && !w.unharmed()
-			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, w.delivers(), w.leastAge(), shown}, now
-		})
-	}
+	w.watchPasses()
 	if uploads(seed) {
 		w.newBucket()
 		w.offsite.keep = keepOf(seed)
@@ -200,9 +194,11 @@ func (w *world) observe() {
 	w.catchUp()
 	if w.store != nil {
 		start, end := w.store.Bounds()
-		from := w.model.start
-		w.model.observe(w.disk.power, start, end)
-		w.checkAgesOfDeleted(from)
+		was, now := w.model.kept.list, w.currentShelf()
+		w.model.observe(w.disk.power, holdings{start, now}, end)
+		if was != nil && was.Sum() != now.list.Sum() {
+			w.model.commits = nil
+		}
 		w.recordLogEnd()
 		w.model.keyed.follow(isCompacted(w.store))
 	}
@@ -308,7 +304,7 @@ func (w *world) open() {
 				plan = d
 			}
 		}
-		before := w.lookFirst()
+		before, found := w.lookFirst(), w.storedShelf()
 		w.model.clean = false
 		w.beginLife()
 		if w.ok("Open", w.openStore()) {
@@ -322,7 +318,7 @@ func (w *world) open() {
 				fail("Plan ends the log at %d, Open at %d", plan.LogEnd, r.LogEnd)
 			}
 			w.catchUp()
-			w.model.recovered(w.disk.power, r)
+			w.model.recovered(w.disk.power, r, found)
 			w.model.keyed.follow(isCompacted(w.store))
 			w.model.keyed.unsure = w.model.keyed.unsure && !w.healthy()
 			w.model.offsets.loaded(w.store)
