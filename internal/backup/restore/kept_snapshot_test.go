@@ -157,10 +157,11 @@ func TestASnapshotWithAPassBeforeEachFileRevivesNoTimerOrJob(t *testing.T) {
 				}
 			})
 			reached = files >= step
+			_, copied := open(t, dir, s.bucket, &rocketstore.Options{ReadOnly: true}).Bounds() // a writer may append at once
 			c := s.openCopy(dir)
 			time.Sleep(2 * time.Minute)
 			want := []string{"b"}
-			if reached && c.Report().LogEnd > added {
+			if reached && copied > added {
 				want = append(want, "c")
 			}
 			require.ElementsMatch(t, want, c.reminders(), step)
