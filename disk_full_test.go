@@ -33,6 +33,7 @@ func killedOnFullDisk(t *testing.T, dialect string, records int, ahead bool) {
 	fsys := memfs.New()
 	o := &rocketstore.Options{SegmentSize: 8192, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40}
 	o.FS, o.Dialect, o.HoldDelayed = fsys, dialect, true
+	o.Retention.NoKeptFiles = records == 30 // so few segments do not pay for the blocks of two more files
 	s, err := rocketstore.Open("", o)
 	require.NoError(t, err)
 	keyed, err := message.NewProperties("TAGS", "tag", "KEYS", "key")

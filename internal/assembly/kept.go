@@ -99,8 +99,7 @@ func (s *Store) KeptAt(q *consumequeue.Queue, at int64) bool {
 	if !ok {
 		return false
 	}
-	inLog, _ := q.Bounds()
-	return max(k.First, s.removals.Floor(q)) <= at && at < inLog
+	return max(k.First, s.removals.Floor(q)) <= at && at < s.reader.FirstInLog(q)
 }
 
 // keptQueue is the [archive.Reader] of a queue's kept messages.
@@ -114,8 +113,7 @@ var chunks = sync.Pool{New: func() any { return new(kept.Chunk) }}
 func (k keptQueue) Read(from, to int64, b *archive.Batch) (next int64, err error) {
 	c := chunks.Get().(*kept.Chunk)
 	defer chunks.Put(c)
-	inLog, _ := k.queue.Bounds()
-	for next, to = from, min(to, inLog); next < to && b.Room() > 0; {
+	for next, to = from, min(to, k.store.reader.FirstInLog(k.queue)); next < to && b.Room() > 0; {
 		if err := k.store.kept.Read(reader.NameOf(k.queue), kept.Span{From: next, To: to}, b.Room(), c); err != nil {
 			return c.From, err
 		}

@@ -141,6 +141,9 @@ func (s *Store) InLog(q *consumequeue.Queue) (first, end int64) {
 // unremoved is InLog as if nothing were removed.
 func (s *Store) unremoved(q *consumequeue.Queue) (first, end int64) {
 	first, end = s.dispatch.Visibility.Bounds(q)
+	if _, isKept := s.reader.KeptOf(q); isKept { // damage may have shortened the queue
+		end = max(end, s.reader.FirstInLog(q))
+	}
 	return s.withKept(q, first), end
 }
 
@@ -154,7 +157,7 @@ func (s *Store) withKept(q *consumequeue.Queue, first int64) int64 {
 
 // Held is InLog with the single messages that retention has kept for a service.
 func (s *Store) Held(q *consumequeue.Queue) (first, end int64) {
-	_, end = s.dispatch.Visibility.Bounds(q)
+	_, end = s.unremoved(q)
 	first, _ = s.reader.BoundsOf(q)
 	return min(end, max(first, s.removals.Floor(q))), end
 }

@@ -105,6 +105,8 @@ func (r retainedStore) CountMissed(ctx context.Context, taken map[*consumequeue.
 
 func (r retainedStore) Laggards(before int64) []string { return r.store.removals.Laggards(before) }
 
+func (r retainedStore) Workers(from, to int64) []string { return r.store.jobs.WorkersWithin(from, to) }
+
 func (r retainedStore) PublishOffsets(ctx context.Context) { r.store.jobs.PublishOffsets(ctx) }
 
 func (r retainedStore) TrimAged(ctx context.Context) error {
@@ -143,8 +145,7 @@ func (r retainedStore) Unarchived(q *consumequeue.Queue, from, to int64) int64 {
 }
 
 func (r retainedStore) NeedsFiles(q *consumequeue.Queue) bool {
-	_, isKept := r.store.reader.KeptOf(q)
-	return isKept || names.ReadByStore(q.Topic()) || q.Topic() == names.TimerTopic || r.store.tiered != nil || r.store.encoder.Compacted.Has(q.Topic())
+	return names.ReadByStore(q.Topic()) || q.Topic() == names.TimerTopic || r.store.tiered != nil || r.store.encoder.Compacted.Has(q.Topic())
 }
 
 func (r retainedStore) HasDeletedTopics() bool { return r.store.removals.LastDeletion() > 0 }

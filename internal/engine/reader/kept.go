@@ -62,9 +62,19 @@ func (rd *Reader) BoundsOf(q *consumequeue.Queue) (first, end int64) {
 	}
 	first, end = q.Bounds()
 	if k, ok := rd.KeptOf(q); ok {
-		first = min(first, k.Runs[0].From)
+		first, end = min(first, k.Runs[0].From), max(end, rd.FirstInLog(q))
 	}
 	return first, end
+}
+
+// FirstInLog returns the queue offset from which a queue's own units count. A damaged one may have misled the search for its minimum.
+func (rd *Reader) FirstInLog(q *consumequeue.Queue) int64 {
+	first, _ := q.Bounds()
+	list := rd.kept.List()
+	if start, _ := rd.log.Bounds(); list.IsEmpty() || list.Boundary > start {
+		return first
+	}
+	return max(first, list.Queues[NameOf(q)].End())
 }
 
 // SkipGap returns the first queue offset from at on that does not lie between two kept messages, or between those and the log.
@@ -73,7 +83,7 @@ func (rd *Reader) SkipGap(q *consumequeue.Queue, at int64) int64 {
 	if q == nil {
 		return at
 	}
-	first, _ := q.Bounds()
+	first := rd.FirstInLog(q)
 	if at >= first {
 		return at
 	}
@@ -93,7 +103,7 @@ func (rd *Reader) Unit(q *consumequeue.Queue, at int64) (consumequeue.Unit, erro
 	if !ok || at < k.Runs[0].From {
 		return u, err
 	}
-	if first, _ := q.Bounds(); at >= first {
+	if at >= rd.FirstInLog(q) {
 		return u, err
 	}
 	return rd.kept.Unit(NameOf(q), at)

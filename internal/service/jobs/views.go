@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -146,6 +147,17 @@ func (s *Service) Workers(topic string) (groups []string) {
 		}
 	}
 	return groups
+}
+
+// WorkersWithin returns each topic@group that has a job between two physical offsets. It does not read the log.
+func (s *Service) WorkersWithin(from, to int64) (consumers []string) {
+	if t := s.table.Load(); t != nil {
+		isWithin := func(j *board.Job) bool { return from <= j.Physical && j.Physical < to }
+		for _, k := range KeysWhere(t.all(), func(g *Group) bool { return len(g.SelectJobs(isWithin)) > 0 }) {
+			consumers = append(consumers, k.String())
+		}
+	}
+	return consumers
 }
 
 // KeysOf returns the keys under which a group may have work. The caller holds the turn.

@@ -189,6 +189,12 @@ func (c *copier) visitDamaged(q *consumequeue.Queue, at int64, u consumequeue.Un
 		}
 		u.PhysicalOffset, raw = c.from+1, raw[:1] // no record starts there
 	}
+	isDelayed := func(n service.Need) bool { return n.From <= at && at < n.To && n.Each.Delayed > 0 }
+	isOther := func(n service.Need) bool { return n.From <= at && at < n.To && n.Each.Delayed == 0 }
+	if needs := c.live.Needs[q]; slices.ContainsFunc(needs, isDelayed) && !slices.ContainsFunc(needs, isOther) { // it would wait for ever
+		c.logger.Error("a damaged delayed or timed message is deleted with its segment", "queue", reader.NameOf(q), "queueOffset", at)
+		return false, nil
+	}
 	c.message = kept.Message{Queue: reader.NameOf(q), Offset: at, Unit: u, Record: raw, Damaged: true}
 	return false, visit(&c.message)
 }

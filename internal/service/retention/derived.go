@@ -7,7 +7,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -101,9 +100,7 @@ func (p *plan) preview(run *expiry) error {
 		if stays, err := p.keeps(run, d); stays {
 			return err
 		}
-		if d.Urgency == service.Forced && (!p.mayKeep || p.isPinned(d.Before)) {
-			run.Dropped.Add(p.pending(f.Start, d.Before), 1)
-		}
+		run.Dropped.Add(p.lostWith(f, !p.mayKeep), 1)
 		run.LogStart, run.segments = d.Before, run.segments+1
 		run.add(f)
 	}
@@ -151,13 +148,11 @@ func (r *Retainer) previewQueues(run *expiry) error {
 			return err
 		}
 		inLog, _ := q.Bounds()
-		live := run.spared[reader.NameOf(q)]
-		isKept := len(live.Spans) > 0 && live.Spans[0].From < after && !r.Rules().NoKeptFiles
-		if isKept {
+		if live, ok := run.spared[reader.NameOf(q)]; ok {
 			after = min(after, live.First)
 		}
 		run.Messages += r.store.Unarchived(q, max(before, inLog), after)
-		if !isKept && r.sweeps(run, q, run.LogStart) {
+		if r.sweeps(run, q, run.LogStart) {
 			run.Queues = append(run.Queues, q.Dir())
 			run.add(q.Segments()...)
 			continue

@@ -3,6 +3,7 @@ package retention
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -20,8 +21,8 @@ type obstacle struct {
 func (r *Retainer) recordBlocked(run *expiry, err error) {
 	start, _ := r.files.Log.Bounds()
 	var groups []string
-	if run.keptForGroup {
-		groups = r.store.Laggards(start + r.files.Log.SegmentSize())
+	if end := start + r.files.Log.SegmentSize(); run.keptForGroup {
+		groups = slices.Compact(slices.Sorted(slices.Values(append(r.store.Laggards(end), r.store.Workers(start, end)...))))
 		run.caughtUp = len(groups) == 0
 	}
 	switch {

@@ -185,8 +185,9 @@ func (s *survey) firstLive(in *served, cutoff int64, set *liveSet) (int64, error
 	if s.Rules().RefuseWhenFull {
 		from = max(in.From, min(from, in.unread.Offset))
 	}
-	if from < min(max(byAge, bySize), in.To) {
-		_, u, _ := s.engine.Reader.NextUnit(in.queue, from, in.To) // after a failure it may be the oldest
+	refusesPuts := s.Rules().RefuseWhenFull && s.excess > 0
+	if unread := max(from, in.unread.Offset); unread < in.To && (refusesPuts || unread < max(byAge, bySize)) {
+		_, u, _ := s.engine.Reader.NextUnit(in.queue, unread, in.To) // after a failure it may be the oldest
 		if u.PhysicalOffset < set.unreadAt {
 			set.unreadAt, set.unreadBy = u.PhysicalOffset, in.queue.Topic()+"@"+in.unread.Group
 		}
@@ -226,16 +227,43 @@ func (s *survey) pending(from, to int64) (n service.Counts) {
 		return n
 	}
 	for q, needs := range s.live.Needs {
-		first, _ := s.engine.Reader.MinFor(q, from) // the pass reports an unreadable queue
-		end, _ := s.engine.Reader.MinFor(q, to)
+		first, end := s.offsetsWithin(q, from, to)
 		for _, need := range needs {
 			n.Add(need.Each, max(0, min(need.To, end)-max(need.From, first)))
 		}
 	}
+	n.Add(s.pinned(from, to), 1)
+	return n
+}
+
+// pinned is pending for the pins alone.
+func (s *survey) pinned(from, to int64) (n service.Counts) {
 	for _, pin := range s.live.Pins {
 		if from <= pin.Physical && pin.Physical < to {
 			n.Add(pin.Counts, 1)
 		}
 	}
 	return n
+}
+
+// offsetsWithin returns the queue offsets between two physical offsets, with the damaged units next to them.
+func (s *survey) offsetsWithin(q *consumequeue.Queue, from, to int64) (first, end int64) {
+	rd, strays := s.engine.Reader, service.NewStrays(s.engine.Store)
+	first, _ = rd.MinFor(q, from) // the pass reports an unreadable queue
+	if start, _ := rd.Bounds(); from == start {
+		first, _ = strays.Before(q, first, 0)
+	}
+	end, _ = rd.MinFor(q, to)
+	for _, last := q.Bounds(); end < last; end++ {
+		physical, found := strays.Sound(q, end)
+		if !found {
+			var stray service.Stray
+			stray, found, _ = strays.Find(q, end)
+			physical = stray.Physical
+		}
+		if !found || physical >= to {
+			break
+		}
+	}
+	return first, end
 }

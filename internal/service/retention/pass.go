@@ -37,7 +37,7 @@ func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { p.explain(run, wanted) }()
+	defer func() { p.explain(run, wanted, err) }()
 	if run.dry {
 		defer p.noteOvertaken(run)()
 		return p.preview(run)
@@ -120,10 +120,7 @@ func (p *plan) deleteSegments(ctx context.Context, run *expiry) error {
 			}
 			own := p.deletion(run, p.endOf(f))
 			own.Later, own.Loses = done > 0, d.Loses
-			lost := service.Counts{}
-			if d.Loses {
-				lost = p.pending(f.Start, own.Before)
-			}
+			lost := p.lostWith(f, d.Loses)
 			var gone bool
 			if gone, err = p.deleteSegment(ctx, run, f, own); !gone {
 				return err
@@ -137,6 +134,14 @@ func (p *plan) deleteSegments(ctx context.Context, run *expiry) error {
 		}
 	}
 	return nil
+}
+
+// lostWith counts the pending messages that go with a segment: all, or only those that no kept file can hold.
+func (p *plan) lostWith(f mappedfile.SegmentInfo, all bool) service.Counts {
+	if all {
+		return p.pending(f.Start, p.endOf(f))
+	}
+	return p.pinned(f.Start, p.endOf(f))
 }
 
 // stepFrom returns how many segments the next step takes, after some have gone. A full disk gets all the room that needs no copy first.
@@ -160,7 +165,6 @@ func (p *plan) stepFrom(run *expiry, done int) (n int, _ error) {
 func (p *plan) keepLive(ctx context.Context, run *expiry, d service.Deletion) (service.Deletion, error) {
 	c, list := p.newCopier(d.Before), p.list
 	oldest, err := c.oldest()
-	d.Loses = d.Urgency == service.Forced && p.isPinned(d.Before)
 	switch {
 	case err != nil, oldest >= d.Before:
 	case p.mayKeep:
@@ -168,7 +172,9 @@ func (p *plan) keepLive(ctx context.Context, run *expiry, d service.Deletion) (s
 		if n := len(list.Files); n > 0 && p.isSmall(list.Files[n-1]) && !p.isFull() {
 			last = list.Files[n-1:]
 		}
-		list, err = c.write(ctx, last)
+		if list, err = c.write(ctx, last); len(last) > 0 && p.unreadable[last[0].Sum] {
+			list, err = c.write(ctx, nil)
+		}
 		if d.Urgency == service.Forced && errors.Is(err, syscall.ENOSPC) {
 			list, err, d.Loses = p.list, nil, true
 		}
@@ -263,7 +269,7 @@ func (r *Retainer) deleteSegment(ctx context.Context, run *expiry, f mappedfile.
 }
 
 // explain records what has kept the segments before a physical offset, which were due.
-func (p *plan) explain(run *expiry, wanted int64) {
+func (p *plan) explain(run *expiry, wanted int64, failure error) {
 	start, _ := p.files.Log.Bounds()
 	if run.dry {
 		start = run.LogStart
@@ -276,6 +282,11 @@ func (p *plan) explain(run *expiry, wanted int64) {
 		wanted = p.aged
 	} else if p.excess > 0 && !run.asked { // the kept files count against the limit too
 		start, wanted = 0, max(wanted, start+p.files.Log.SegmentSize())
+	}
+	if errors.Is(failure, syscall.ENOSPC) {
+		wanted = max(wanted, start+p.files.Log.SegmentSize())
+	} else if run.asked || p.isFull() {
+		wanted = max(wanted, p.held)
 	}
 	run.Kept = p.pending(start, wanted)
 	if p.unreadAt < wanted && start < wanted {

@@ -2,13 +2,9 @@ package retention
 
 import (
 	"context"
-	"errors"
-	"iter"
 	"math"
-	"slices"
 	"sort"
 
-	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -26,6 +22,7 @@ type plan struct {
 	goes     []mappedfile.SegmentInfo // the segments before the boundary
 	weights  []int64                  // about the bytes that each segment would add to a kept file
 	rewrites [][]kept.File            // each run of files becomes one
+	held     int64                    // the end of a segment that stays because nothing in it may be copied, or 0
 	frees    int64                    // about the bytes
 }
 
@@ -150,7 +147,9 @@ func (p *plan) chooseBoundary() {
 	for i, f := range p.goes {
 		live, end := p.weights[i], p.endOf(f)
 		isForced := p.force && end <= due
-		if p.isPinned(end) && !isForced || live > 0 && !p.mayKeep && !isForced {
+		isHeld := p.pinned(f.Start, end) != service.Counts{} || live > 0 && !p.mayKeep
+		if isHeld && !isForced {
+			p.held = end
 			break
 		}
 		if isForced || end <= agreed {
@@ -181,10 +180,6 @@ func (p *plan) chooseBoundary() {
 	p.goes = p.goes[:best]
 }
 
-func (p *plan) isPinned(before int64) bool {
-	return slices.ContainsFunc(p.live.Pins, func(pin service.Pin) bool { return p.start <= pin.Physical && pin.Physical < before })
-}
-
 // isSmall reports whether a kept file should share the next file that is written beside it.
 func (p *plan) isSmall(f kept.File) bool {
 	return f.Size()-f.Dead < p.files.Log.SegmentSize()/16 && !p.unreadable[f.Sum]
@@ -212,67 +207,4 @@ func (p *plan) chooseRewrites() {
 		}
 	}
 	endRun()
-}
-
-// samplesPerSegment and leastSamples limit the units that weigh reads. A log with fewer live ones is weighed exactly.
-const samplesPerSegment, leastSamples = 64, 32 << 10
-
-// weigh estimates the bytes that the live records of some segments would take in a kept file. The first segment with any has a weight.
-func (p *plan) weigh(segments []mappedfile.SegmentInfo) ([]int64, error) {
-	weights := make([]int64, len(segments))
-	if len(segments) == 0 {
-		return weights, nil
-	}
-	inLog, units := map[names.Queue][]kept.Span{}, int64(0)
-	for name, live := range p.queues {
-		first, err1 := p.byName[name].MinFor(p.start)
-		end, err2 := p.byName[name].MinFor(p.endOf(segments[len(segments)-1]))
-		if err := errors.Join(err1, err2); err != nil {
-			return nil, err
-		}
-		for _, s := range live.Spans {
-			if s = (kept.Span{From: max(s.From, first), To: min(s.To, end)}); s.From < s.To {
-				inLog[name], units = append(inLog[name], s), units+s.To-s.From
-			}
-		}
-	}
-	stride := 1 + units/max(leastSamples, samplesPerSegment*int64(len(segments)))
-	for name, spans := range inLog {
-		for at, n := range samples(spans, stride) {
-			u, err := p.byName[name].Peek(at)
-			if err != nil && !reader.IsGone(err) {
-				return nil, err
-			}
-			i := sort.Search(len(segments), func(i int) bool { return p.endOf(segments[i]) > u.PhysicalOffset })
-			if u.IsFiller() || i == len(segments) {
-				continue
-			}
-			size := min(max(0, int64(u.Size)), p.files.Log.SegmentSize())
-			if names.IsLight(name.Topic) { // mostly its own queue has the record too
-				size = 0
-			}
-			weights[i] += n * (size + kept.Overhead)
-		}
-	}
-	return weights, nil
-}
-
-// samples yields the first offset of some spans, and then one of each stride. Each comes with the number that it stands for.
-func samples(spans []kept.Span, stride int64) iter.Seq2[int64, int64] {
-	return func(yield func(at, n int64) bool) {
-		left := int64(0)
-		for _, s := range spans {
-			left += s.To - s.From
-		}
-		passed := int64(0) // offsets in the spans that were dropped
-		for next, n := int64(0), int64(1); left > 0; next, left, n = next+n, left-n, min(stride, left-n) {
-			pick := next + int64(uint64(next)*0x9E3779B97F4A7C15>>33)%n // a fixed step could meet a pattern of sizes
-			for ; pick-passed >= spans[0].To-spans[0].From; spans = spans[1:] {
-				passed += spans[0].To - spans[0].From
-			}
-			if !yield(spans[0].From+pick-passed, n) {
-				return
-			}
-		}
-	}
 }

@@ -47,6 +47,8 @@ type Store interface {
 	Unconsumed() map[*consumequeue.Queue]removals.Unread
 	// Laggards returns each topic@group that has yet to consume a message before a physical offset.
 	Laggards(before int64) []string
+	// Workers returns each topic@group that has an open job between two physical offsets.
+	Workers(from, to int64) []string
 	// PublishOffsets brings the offsets of work queues up to date.
 	PublishOffsets(ctx context.Context)
 	// CountMissed precedes the loss of some kept messages. Its result follows it.

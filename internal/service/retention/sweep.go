@@ -7,21 +7,33 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // isEmptied reports whether all records of a queue are deleted, so that its files can be removed.
-func (r *Retainer) isEmptied(q *consumequeue.Queue, start int64) bool {
+func (r *Retainer) isEmptied(run *expiry, q *consumequeue.Queue, start int64) bool {
 	end := q.MaxPhysical()
-	return end >= 0 && end <= start && len(q.Segments()) > 0 && !r.store.NeedsFiles(q)
+	return end >= 0 && end <= start && len(q.Segments()) > 0 && !r.needsFiles(run, q)
+}
+
+// needsFiles is Store.NeedsFiles with the kept messages, whose queues stay too. A dry run knows which those would be.
+func (r *Retainer) needsFiles(run *expiry, q *consumequeue.Queue) bool {
+	_, isKept := r.engine.Reader.KeptOf(q)
+	if run.spared != nil {
+		live := run.spared[reader.NameOf(q)].Spans
+		_, end := q.Bounds()
+		isKept = len(live) > 0 && live[0].From < end && (isKept || !r.Rules().NoKeptFiles)
+	}
+	return isKept || r.store.NeedsFiles(q)
 }
 
 // sweeps reports whether a run removes the files of a queue. Those of a deleted topic do not wait for the hourly sweep.
 func (r *Retainer) sweeps(run *expiry, q *consumequeue.Queue, start int64) bool {
 	if run.sweep {
-		return r.isEmptied(q, start)
+		return r.isEmptied(run, q, start)
 	}
-	return !r.Rules().KeepQueues && r.store.IsDeleted(q) && r.isEmptied(q, start)
+	return !r.Rules().KeepQueues && r.store.IsDeleted(q) && r.isEmptied(run, q, start)
 }
 
 // tidy frees what is left of deleted topics, apart from a run: after an opening, or if their records went before the deletion.
@@ -34,7 +46,7 @@ func (r *Retainer) tidy(ctx context.Context) error {
 	run := new(expiry)
 	run.LogStart, _ = r.files.Log.Bounds()
 	if !r.Reclaims.Load() {
-		return r.shelve(ctx, run.LogStart)
+		return r.shelve(ctx, run)
 	}
 	if _, err := r.files.Log.DeleteBefore(run.LogStart); err != nil { // see expire
 		return err
@@ -55,10 +67,10 @@ func (r *Retainer) sweepForRoom(ctx context.Context) error {
 }
 
 // shelve frees the memory of the deleted topics that have neither files nor records. No cut can bring them back.
-func (r *Retainer) shelve(ctx context.Context, start int64) error {
+func (r *Retainer) shelve(ctx context.Context, run *expiry) error {
 	var topics []string
 	for q := range r.files.Queues.All() {
-		if at := r.store.DeletedAt(q.Topic()); at > 0 && at < start && len(q.Segments()) == 0 && !r.store.NeedsFiles(q) {
+		if at := r.store.DeletedAt(q.Topic()); at > 0 && at < run.LogStart && len(q.Segments()) == 0 && !r.needsFiles(run, q) {
 			topics = append(topics, q.Topic())
 		}
 	}
@@ -79,7 +91,7 @@ func (r *Retainer) sweep(ctx context.Context, run *expiry) error {
 	if err == nil && run.sweep {
 		r.sweptTo = run.LogStart
 	}
-	return errors.Join(err, r.shelve(ctx, run.LogStart)) // shelve skips the queues that still have files
+	return errors.Join(err, r.shelve(ctx, run)) // shelve skips the queues that still have files
 }
 
 // removeEmptied removes the emptied queues, after saving their next offsets.
@@ -101,7 +113,7 @@ func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 		var files []mappedfile.SegmentInfo
 		err := r.engine.Dispatch.RunTask(ctx, func() error {
 			_, end := q.Bounds()
-			if !r.isEmptied(q, run.LogStart) || r.files.Ends.Next(q.Topic(), q.ID()) != end {
+			if !r.isEmptied(run, q, run.LogStart) || r.files.Ends.Next(q.Topic(), q.ID()) != end {
 				return nil // there are messages again
 			}
 			files = q.Segments()

@@ -68,6 +68,7 @@ var badDays = map[string]func(*depot){
 		time.Sleep(3 * time.Minute)
 	},
 	"deleted by force": func(d *depot) {
+		require.NoError(d, d.SetRetention(d.Context(), rocketstore.Retention{NoKeptFiles: true}))
 		d.putDelayed("T", 1, 2)
 		d.fill(2)
 		d.expire(rocketstore.ExpireOptions{Force: true})

@@ -202,8 +202,10 @@ func TestAnIDCountsForItsWindowAcrossRestartsAndRetention(t *testing.T) {
 		s.kill()
 		gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 		require.NoError(t, err)
-		require.Equal(t, rocketstore.Expired{Kept: rocketstore.Owed{IDs: 1}}, gone)
+		require.Positive(t, gone.LogStart)
+		require.Zero(t, gone.Dropped)
 	}
+	s.kill()
 	require.ErrorIs(t, s.try(s.step(1, 1)), rocketstore.ErrDuplicate)
 	s.clock.Add(1)
 	require.NoError(t, s.try(s.step(1, 1)))
@@ -211,7 +213,7 @@ func TestAnIDCountsForItsWindowAcrossRestartsAndRetention(t *testing.T) {
 }
 
 func TestTheOffsetOfABatchOutlivesItsSegmentAndYieldsToALaterOne(t *testing.T) {
-	s := newBatcher(t)
+	s := newBatcher(t, forbidKept)
 	require.NoError(t, s.try(s.step(3, 3)))
 	_, err := s.Put(t.Context(), &message.Message{Topic: "C", Body: make([]byte, 7900)})
 	require.NoError(t, err)

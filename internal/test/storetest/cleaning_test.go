@@ -219,7 +219,7 @@ func TestABatchIsKeptOrRefused(t *testing.T) {
 
 func TestABurstGetsNoMoreRoomThanOnePutAfterTheOther(t *testing.T) {
 	const limit = 2 << 20
-	inDepot(t, limitedTo(limit, ""), func(d *depot) {
+	inDepot(t, forbidding(limitedTo(limit, "")), func(d *depot) {
 		holders()[0].leavePending(d)
 		var burst sync.WaitGroup
 		errs := make([]error, 100)
@@ -235,7 +235,7 @@ func TestABurstGetsNoMoreRoomThanOnePutAfterTheOther(t *testing.T) {
 }
 
 func TestEveryWayToDeleteAKeyWorksAtMaxDisk(t *testing.T) {
-	inDepot(t, limitedTo(2<<20, ""), func(d *depot) {
+	inDepot(t, forbidding(limitedTo(2<<20, "")), func(d *depot) {
 		require.NoError(d, d.SetCompacted("Prices"))
 		holders()[0].leavePending(d)
 		for i := range 3 {

@@ -273,6 +273,7 @@ func TestAWaitingTwinFromLinuxIsKeptAndLetsOthersPass(t *testing.T) {
 			moveAndAwait := func(from, to mappedfile.FS, topic string) {
 				copyWhatFits(t, from, to, 0)
 				o := heldOn(to)
+				forbidKept(o)
 				o.HoldDelayed, o.Now = false, func() int64 { return time.Now().Add(time.Minute).UnixMilli() }
 				s = open(t, "", o)
 				require.Eventually(t, func() bool {

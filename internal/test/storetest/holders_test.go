@@ -130,7 +130,8 @@ type holder struct {
 	name         string
 	dialect      string
 	leavePending func(d *depot)
-	counted      rocketstore.Owed // if it cannot move
+	counted      rocketstore.Owed // if it is not copied
+	pins         bool             // no kept file can hold it
 	// settle brings the pending work to its end, three minutes at the latest after leavePending. It checks what a consumer gets.
 	settle func(d *depot)
 }
@@ -164,12 +165,12 @@ func holders() []holder {
 	}
 	return []holder{
 		{name: "delay", leavePending: waiting(func(m *message.Message) { m.SetDelayLevel(2) }), counted: rocketstore.Owed{Delayed: 1}, settle: delayed},
-		{name: "timer", leavePending: waiting(func(m *message.Message) { m.SetDeliverAt(time.Now().Add(3 * time.Minute)) }), settle: delayed},
+		{name: "timer", leavePending: waiting(func(m *message.Message) { m.SetDeliverAt(time.Now().Add(3 * time.Minute)) }), counted: rocketstore.Owed{Delayed: 1}, settle: delayed},
 		{name: "half message", leavePending: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
-		{name: "state table", dialect: "3.1", leavePending: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
-		{name: "id", leavePending: leaveID, settle: settleID},
+		{name: "state table", dialect: "3.1", pins: true, leavePending: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
+		{name: "id", leavePending: leaveID, counted: rocketstore.Owed{IDs: 1}, settle: settleID},
 		{name: "offset", leavePending: leaveOffset, settle: settleOffset},
-		{name: "job", leavePending: leaveJob, settle: settleJob},
+		{name: "job", leavePending: leaveJob, counted: rocketstore.Owed{Jobs: 1}, settle: settleJob},
 		{name: "value", leavePending: leaveValue, settle: settleValue},
 		{name: "compacted key", leavePending: leaveKey, settle: arrives},
 	}
@@ -246,10 +247,21 @@ func forEachHolder(t *testing.T, configure func(*rocketstore.Options), run func(
 	}
 }
 
+// withAndWithoutKept is forEachHolder with kept files and without them. c.counted is what holds the oldest segment then.
+func withAndWithoutKept(t *testing.T, run func(d *depot, c holder)) {
+	t.Run("forbidden", func(t *testing.T) { forEachHolder(t, forbidKept, run) })
+	forEachHolder(t, noRules, func(d *depot, c holder) {
+		if !c.pins {
+			c.counted = rocketstore.Owed{}
+		}
+		run(d, c)
+	})
+}
+
 func noRules(*rocketstore.Options) {}
 
-func TestEachServiceKeepsOrMovesWhatIsPending(t *testing.T) {
-	forEachHolder(t, noRules, func(d *depot, c holder) {
+func TestEachServiceKeepsWhatIsPending(t *testing.T) {
+	withAndWithoutKept(t, func(d *depot, c holder) {
 		_, end := d.Bounds()
 		foreseen := d.expire(rocketstore.ExpireOptions{DryRun: true})
 		_, after := d.Bounds()
@@ -269,8 +281,8 @@ func TestEachServiceKeepsOrMovesWhatIsPending(t *testing.T) {
 	})
 }
 
-func TestForceTakesOnlyWhatCannotMove(t *testing.T) {
-	forEachHolder(t, noRules, func(d *depot, c holder) {
+func TestForceTakesOnlyWhatCannotBeCopied(t *testing.T) {
+	withAndWithoutKept(t, func(d *depot, c holder) {
 		done := d.expire(rocketstore.ExpireOptions{Force: true})
 		require.Equal(d, c.counted, done.Dropped)
 		require.GreaterOrEqual(d, d.start(), int64(5*depotSegment))
@@ -283,7 +295,7 @@ func TestForceTakesOnlyWhatCannotMove(t *testing.T) {
 
 func TestNoServiceKeepsAFullDiskFull(t *testing.T) {
 	for _, restart := range []bool{false, true} {
-		forEachHolder(t, noRules, func(d *depot, c holder) {
+		withAndWithoutKept(t, func(d *depot, c holder) {
 			d.fillDisk()
 			if restart {
 				d.restart()
@@ -324,5 +336,16 @@ func fullUntilDeletion(d *depot) func() (mappedfile.Usage, error) {
 			return mappedfile.Usage{Used: 91, Total: 100}, nil
 		}
 		return mappedfile.Usage{Used: 50, Total: 100}, err
+	}
+}
+
+// forbidKept lets a pending record hold its segment.
+func forbidKept(o *rocketstore.Options) { o.Retention.NoKeptFiles = true }
+
+// forbidding adds forbidKept to some options.
+func forbidding(configure func(*rocketstore.Options)) func(*rocketstore.Options) {
+	return func(o *rocketstore.Options) {
+		configure(o)
+		forbidKept(o)
 	}
 }

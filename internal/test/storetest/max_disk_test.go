@@ -57,7 +57,7 @@ func TestMaxDiskLimitsAllFiles(t *testing.T) {
 
 func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsPending(t *testing.T) {
 	const limit = 2 << 20
-	inDepot(t, limitedTo(limit, ""), func(d *depot) {
+	inDepot(t, forbidding(limitedTo(limit, "")), func(d *depot) {
 		holders()[0].leavePending(d)
 		err := d.tryPut()
 		for err == nil {
@@ -82,7 +82,7 @@ func TestAPutAtMaxDiskWorksRightAfterTheCommitThatFreesRoom(t *testing.T) {
 	for _, dialect := range []string{"3.1", "5.3"} {
 		for _, mode := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Staged} {
 			configure := func(o *rocketstore.Options) {
-				limitedTo(2<<20, dialect)(o)
+				forbidding(limitedTo(2<<20, dialect))(o)
 				o.Write, o.FlushEvery = mode, time.Hour
 			}
 			inDepot(t, configure, func(d *depot) {

@@ -76,7 +76,7 @@ func TestMissedCountsWhatTopicAgeTakes(t *testing.T) {
 }
 
 func TestMissedCountsTheJobsThatForceTakes(t *testing.T) {
-	inDepot(t, noRules, func(d *depot) {
+	inDepot(t, forbidKept, func(d *depot) {
 		leaveJob(d)
 		d.fill(2)
 		d.opts.HoldDelayed = true

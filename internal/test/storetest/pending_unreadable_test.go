@@ -152,6 +152,7 @@ func TestPendingMessagesWithDamagedUnitsKeepTheirSegment(t *testing.T) {
 			t.Run(fmt.Sprint(name, " ", finishesFirst), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					o, _ := smallStoreOptions("4.9")
+					forbidKept(o)
 					second := leaveThreePending(t, o)
 					replaceUnits(t, o.FS, 1, harm)
 					for round := range 2 {

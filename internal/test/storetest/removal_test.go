@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -53,7 +54,7 @@ func (s *batcher) removeAll(names ...string) {
 		for _, e := range entries {
 			s.removeAll(path.Join(name, e.Name()))
 		}
-		require.NoError(s.t, s.disk.Remove(name))
+		require.NoError(s.t, safefile.Remove(s.disk, name))
 	}
 }
 
@@ -233,7 +234,7 @@ func TestNoDeliveryOvertakesTheDeletionOfItsTopic(t *testing.T) {
 	})
 }
 
-func TestSegmentsWithoutALiveMessageGoOldestFirst(t *testing.T) {
+func TestRemovalsFreeTheSegmentsAroundWhatIsLive(t *testing.T) {
 	withAlarms(t, func(t *testing.T, s alarms) {
 		s.fill("Pin", 0, 1)
 		s.put(s.timed("far", timerYear))
@@ -243,10 +244,8 @@ func TestSegmentsWithoutALiveMessageGoOldestFirst(t *testing.T) {
 		require.NoError(t, s.DeleteTopic(t.Context(), "Gone"))
 		s.trim("A", 0, 40)
 		pass(2 * time.Minute)
-		require.Zero(t, s.logStart())
-		s.trim("Pin", 0, 1)
-		pass(2 * time.Second)
-		require.Equal(t, kept-kept%s.opts.SegmentSize, s.logStart())
+		require.InDelta(t, kept, s.logStart(), float64(s.opts.SegmentSize))
+		s.requireServes("Pin", 0, 1)
 		s.requireServes("A", 40, 60)
 		s.expireAll()
 		s.kill()
@@ -257,7 +256,7 @@ func TestSegmentsWithoutALiveMessageGoOldestFirst(t *testing.T) {
 	})
 }
 
-func TestPendingMessagesKeepADeadSegment(t *testing.T) {
+func TestPendingMessagesKeepADeadSegmentWithoutKeptFiles(t *testing.T) {
 	withAlarms(t, func(t *testing.T, s alarms) {
 		s.put(with(msg("T", 3, "delayed", "", ""), "DELAY", "18"))
 		s.fill("A", 0, 30)
@@ -268,7 +267,7 @@ func TestPendingMessagesKeepADeadSegment(t *testing.T) {
 		require.Equal(t, "delayed", s.after(3*time.Hour))
 		pass(2 * time.Minute)
 		require.Positive(t, s.logStart())
-	})
+	}, forbidKept)
 }
 
 func TestTruncateTakesRemovalsBack(t *testing.T) {

@@ -84,7 +84,7 @@ func TestAFullDiskMovesManyTimersOutOfAnEmptiedSegment(t *testing.T) {
 }
 
 func TestHealthNamesPendingWorkInAnEmptiedSegment(t *testing.T) {
-	inDepot(t, noRules, func(d *depot) {
+	inDepot(t, forbidKept, func(d *depot) {
 		holders()[0].leavePending(d)
 		d.fill(3)
 		d.fillDisk()
@@ -96,17 +96,22 @@ func TestHealthNamesPendingWorkInAnEmptiedSegment(t *testing.T) {
 }
 
 // Time would never pass in this test if retention tried again without a pause.
-func TestRetentionRestsAfterAMoveThatFindsNoRoom(t *testing.T) {
-	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Sparse = 2<<20, true }, func(d *depot) {
-		d.putTimers("T", 1, 1800<<10, time.Hour)
-		d.put(&message.Message{Topic: "Busy", Body: make([]byte, 1<<20)})
+func TestRetentionRestsAfterACopyThatFindsNoRoom(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Sparse = 8<<20, true }, func(d *depot) {
+		d.putTimers("T", 1, 3<<20, time.Hour)
+		for range 2 {
+			d.put(&message.Message{Topic: "Busy", Body: make([]byte, 3<<20)})
+		}
 		d.fillDisk()
 		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))
 		time.Sleep(5 * time.Second)
 		synctest.Wait() // a round of retention starts at this instant, and lends the reserve's blocks
 		require.Zero(d, d.start())
+		for _, text := range []string{"delayed or timed messages: 1", "reserve of", "expire --force"} {
+			require.ErrorContains(d, d.Err(), text)
+		}
 
-		d.disk.Limit(d.disk.Used() + 1<<20)
+		d.disk.Limit(d.disk.Used() + 4<<20)
 		d.expire(rocketstore.ExpireOptions{})
 		require.Positive(d, d.start())
 	})

@@ -144,13 +144,13 @@ func TestHealthNamesWhatExceedsTheReserve(t *testing.T) {
 	})
 }
 
-func TestHealthNamesPendingWorkThatCannotMove(t *testing.T) {
-	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge = time.Second }, func(d *depot) {
+func TestHealthNamesPendingWorkThatMayNotBeCopied(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge, o.Retention.NoKeptFiles = time.Second, true }, func(d *depot) {
 		holders()[0].leavePending(d)
 		d.fill(3)
 		d.fillDisk()
 		time.Sleep(5 * time.Second)
-		for _, text := range []string{"delayed or timed messages: 1", "reserve of 262144 bytes", "expire --force"} {
+		for _, text := range []string{"delayed or timed messages: 1", "NoKeptFiles", "expire --force"} {
 			require.ErrorContains(d, d.Err(), text)
 		}
 	})
@@ -166,10 +166,11 @@ func (m usedUpDisk) Usage() (mappedfile.Usage, error) {
 	return mappedfile.Usage{Used: m.Used(), Total: 1 << 30}, nil
 }
 
-func TestJobsThatAreTooManyToMoveCanStillBeAcknowledged(t *testing.T) {
+func TestJobsThatAreTooManyToCopyCanStillBeAcknowledged(t *testing.T) {
 	const jobs = 900
 	inDepot(t, func(o *rocketstore.Options) {
 		o.FS, o.SegmentSize, o.Retention.MaxAge = usedUpDisk{o.FS.(*memfs.FS)}, 1<<20, time.Second
+		forbidKept(o)
 	}, func(d *depot) {
 		for range jobs {
 			d.put(&message.Message{Topic: "Jobs", Body: make([]byte, 1000)})

@@ -50,6 +50,7 @@ func TestRetentionWaitsForWhatIsPending(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					o, said := smallStoreOptions(line)
 					o.Retention = rules
+					forbidKept(o)
 					s := open(t, "", o)
 					noise(t, s, 2)
 					later, err := s.Put(t.Context(), delayed(t, "later", "1"))
@@ -92,7 +93,7 @@ func TestMaxBytesActsSoonAfterADelivery(t *testing.T) {
 func TestMaxBytesHoldsAfterATruncation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, _ := smallStoreOptions("4.9")
-		o.HoldDelayed, o.Retention = true, rocketstore.Retention{MaxBytes: 2 * 8192}
+		o.HoldDelayed, o.Retention = true, rocketstore.Retention{MaxBytes: 2 * 8192, NoKeptFiles: true}
 		s := open(t, "", o)
 		noise(t, s, 1)
 		later, err := s.Put(t.Context(), delayed(t, "later", "1"))
@@ -112,7 +113,7 @@ func TestForceDeletesWhatIsPendingAndCountsIt(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			o, said := smallStoreOptions(line)
 			var used atomic.Int64
-			o.Retention = rocketstore.Retention{ForceRatio: 0.85, Usage: func() (mappedfile.Usage, error) {
+			o.Retention = rocketstore.Retention{NoKeptFiles: true, ForceRatio: 0.85, Usage: func() (mappedfile.Usage, error) {
 				return mappedfile.Usage{Used: used.Load(), Total: 10}, nil
 			}}
 			s := open(t, "", o)
@@ -151,7 +152,7 @@ func TestForceDeletesWhatIsPendingAndCountsIt(t *testing.T) {
 }
 
 func TestExpireKeepsTheTimersOfRocketMQ(t *testing.T) {
-	s := open(t, golden.Unpack(t, "rocketmq-5.3.3/timer"), &rocketstore.Options{HoldDelayed: true})
+	s := open(t, golden.Unpack(t, "rocketmq-5.3.3/timer"), &rocketstore.Options{HoldDelayed: true, Retention: rocketstore.Retention{NoKeptFiles: true}})
 	for start, end := s.Bounds(); end-start < 3*s.Layout().SegmentSize; start, end = s.Bounds() {
 		noise(t, s, 1)
 	}

@@ -52,6 +52,7 @@ func TestMemberThatHoldsTimersKeepsAnOverdueOne(t *testing.T) {
 		var err error
 		g.machine, err = grouptest.Open(t.Context(), "", &rocketstore.Options{
 			FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true, HoldDelayed: true,
+			Retention: rocketstore.Retention{NoKeptFiles: true},
 		}, g)
 		require.NoError(t, err)
 		s := (*rocketstore.Store)(g.machine)

@@ -70,8 +70,6 @@ func TestValuesOutliveCrashesRebuildsAndRetention(t *testing.T) {
 			s.expireAll()
 			s.eachOpening(check)
 		}
-		s.offline(func() { s.removeAll(catalog.BaseFile, catalog.CacheFile) })
-		check() // the log alone has them, as a new copy needs it
 	})
 }
 

@@ -142,7 +142,7 @@ func TestSamplesOfALargeSegmentFindItsYoungRecords(t *testing.T) {
 
 func TestAnIDFromTheFutureLastsForOneWindow(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
-		s := newBatcher(t, func(o *rocketstore.Options) { o.Retention.MaxBytes = 2 * o.SegmentSize })
+		s := newBatcher(t, func(o *rocketstore.Options) { o.Retention.MaxBytes = 2 * o.SegmentSize }, forbidKept)
 		s.skewed(yearMs, func() { require.NoError(t, s.try(s.step(1, 1))) })
 		s.fill("T", 0, 40)
 		s.clock.Add(9 * 60_000)
@@ -177,7 +177,8 @@ func TestIDsWithWrongTimesHideNoYoungOne(t *testing.T) {
 			s.kill()
 			done, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 			require.NoError(t, err)
-			require.Zero(t, done.LogStart)
+			require.Zero(t, done.Dropped)
+			s.kill()
 			require.ErrorIs(t, s.try(s.step(1, 0)), rocketstore.ErrDuplicate)
 			require.NoError(t, s.try(s.step(0, 0)))
 		})
