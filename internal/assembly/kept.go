@@ -2,8 +2,10 @@ package assembly
 
 import (
 	"errors"
+	"io/fs"
 	"iter"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -21,6 +23,12 @@ import (
 // Kept returns the kept files. Change them only during retention's turn.
 func (s *Store) Kept() *kept.Shelf { return s.kept }
 
+// mayKeep reports whether all members of a group can read kept files, and whether a tool may write one.
+func (s *Store) mayKeep() bool {
+	wouldBeFirst := s.opts.NoFirstKeptFile && s.kept.List().IsEmpty()
+	return !wouldBeFirst && s.CheckUpgraded() == nil
+}
+
 // openKept reads the list of the kept files, and reports those that are missing.
 func (s *opener) openKept() (err error) {
 	s.kept, err = kept.Open(s.fsys)
@@ -30,6 +38,9 @@ func (s *opener) openKept() (err error) {
 			Text: damage.Err.Error() + "; nothing was changed: restore the store, or give up its oldest messages by moving commitlog/kept* away",
 		}
 	} else if err != nil {
+		return err
+	}
+	if err := s.refuseKeptWithoutLog(); err != nil {
 		return err
 	}
 	s.kept.Follows = s.Mode().OnlyReads()
@@ -53,6 +64,23 @@ func (s *Store) keptBefore(logStart int64) (*kept.List, error) {
 		all[name] = kept.Live{First: q.First, Spans: []kept.Span{{To: q.End()}}}
 	}
 	return s.kept.Narrow(all, logStart)
+}
+
+// refuseKeptWithoutLog keeps a new log from using the physical offsets of kept records. A copy or a member gets its log from others.
+func (s *opener) refuseKeptWithoutLog() error {
+	beginsAtZero := s.Mode() == Writer || s.Mode() == Tool && s.opts.Recovery.StartAnew
+	if !beginsAtZero || s.kept.List().IsEmpty() {
+		return nil
+	}
+	entries, err := s.fsys.ReadDir(layout.CommitLog)
+	if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { _, ok := mappedfile.ParseSegmentName(e.Name()); return ok }) {
+		return err
+	}
+	return &recovery.RefusedError{
+		Kind: kinds.EmptyLog, File: layout.KeptList,
+		Text: "the log is missing, but its oldest messages are in kept files; nothing was changed: bring the log back, " +
+			"or save those messages with `storectl export`, and give them up by moving commitlog/kept* away",
+	}
 }
 
 // resumeKeptQueues makes each queue continue after its kept messages, even if it has lost its own files.

@@ -68,6 +68,8 @@ type Wiring struct {
 	// Guest says that the caller is a tool, and not the store's program. The store then keeps and applies the rules that the
 	// program has recorded in its marker, whatever the options leave out.
 	Guest bool
+	// NoFirstKeptFile is Retention.NoKeptFiles while the store has no kept file, because RocketMQ may own it. The marker does not record it.
+	NoFirstKeptFile bool
 	// Restores marks the opening that completes a restore. It serves nobody, so it needs no tiered storage.
 	Restores bool
 }

@@ -48,7 +48,7 @@ func (r retainedStore) Now() int64               { return r.store.Now() }
 func (r retainedStore) Leads() bool              { return r.store.leads() }
 func (r retainedStore) Agree(before int64) error { return r.store.allowExpiry(before) }
 func (r retainedStore) Agreed() int64            { return 0 }
-func (r retainedStore) MayKeep() bool            { return r.store.CheckUpgraded() == nil }
+func (r retainedStore) MayKeep() bool            { return r.store.mayKeep() }
 func (r retainedStore) Removed() <-chan struct{} { return r.store.removals.Removed() }
 
 func (r retainedStore) Tidy()             { r.store.compactor.Hurry() }

@@ -84,6 +84,9 @@ func (s *opener) chooseShape() error {
 		s.opts.Retention.KeepUnconsumed = true
 		s.opts.Retention.RefuseWhenFull = s.opts.Retention.RefuseWhenFull || marker.RefuseWhenFull
 	}
+	if s.opts.Guest && marker.NoKeptFiles {
+		s.opts.Retention.NoKeptFiles = true
+	}
 	s.lastStop, s.shape.positions = marker.Clean, derive.PositionsOf(s.fsys, marker.Clean)
 	if s.shape.positions != nil && s.ignoreIndexMark {
 		s.shape.positions.Index = nil

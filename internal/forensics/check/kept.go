@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
-	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -20,7 +19,6 @@ import (
 // checkKept verifies the kept files, counts their lost messages, and widens the spans of their queues.
 func (c *checker) checkKept(ctx context.Context, spans map[names.Queue]queueSpan) error {
 	entries, _ := c.dir.List(layout.CommitLog) // first, because a writer lists a file after it has made it; the scan reports an error
-	segs, _ := c.dir.LogSegments(finding.Ignore)
 	list, err := c.dir.Kept()
 	if err != nil {
 		c.loss.lacksKeptList = true
@@ -30,7 +28,7 @@ func (c *checker) checkKept(ctx context.Context, spans map[names.Queue]queueSpan
 		number, ok := kept.ParseName(e.Name)
 		if ok && !slices.ContainsFunc(list.Files, func(f kept.File) bool { return f.Number == number }) {
 			c.out.report(finding.Finding{
-				Kind: finding.KeptLeftOver, Severity: finding.Info, File: path.Join(layout.CommitLog, e.Name), Text: "the list does not have this file",
+				Kind: finding.KeptLeftOver, Severity: finding.Info, File: path.Join(layout.CommitLog, e.Name), Text: "an interrupted pass has left this file, and no message needs it",
 			})
 		}
 	}
@@ -41,11 +39,8 @@ func (c *checker) checkKept(ctx context.Context, spans map[names.Queue]queueSpan
 	}
 	lostRows := map[int64]*runs{} // by the number of their file
 	for _, f := range list.Files {
-		lost := new(runs)
-		err = errors.Join(err, c.reportKept(c.checkKeptFile(ctx, list, f, lost)))
-		if f.From < read.KeptEnd(segs) { // otherwise the log still has the records
-			lostRows[f.Number] = lost
-		}
+		lostRows[f.Number] = new(runs)
+		err = errors.Join(err, c.reportKept(c.checkKeptFile(ctx, list, f, lostRows[f.Number])))
 	}
 	for q, k := range list.Queues {
 		c.countKeptLoss(q, k, lostRows)
@@ -105,9 +100,6 @@ func (c *checker) reportKept(err error) error {
 func (c *checker) countKeptLoss(q names.Queue, k kept.Queue, lostRows map[int64]*runs) {
 	for _, run := range k.Runs {
 		lost, shift := lostRows[run.File], run.From-run.Row
-		if lost == nil {
-			continue
-		}
 		c.loss.overflow = c.loss.overflow || lost.full
 		for _, rows := range lost.list[lost.find(run.Row):] {
 			if rows.from+shift >= run.To {

@@ -24,8 +24,10 @@ import (
 // keptCache holds the list that was read last. Decoding it for each lookup would take too long.
 type keptCache struct {
 	sync.Mutex
-	stamp keptStamp
-	list  *kept.List // nil until it is read, and after an error
+	stamp  keptStamp
+	stored *kept.List // nil until it is read, and after an error
+	list   *kept.List // stored, without the records that the log has too
+	start  int64      // of the log, when list was made
 }
 
 // keptStamp tells the versions of a list apart. It is zero without one.
@@ -34,27 +36,49 @@ type keptStamp struct {
 	checksum [4]byte
 }
 
-// Kept returns the present list of the kept files. After an error the list is empty. A damaged or missing list is a
-// [*mappedfile.CorruptError].
+// Kept returns the present list of the kept files, without the records that the log has too. After an error the list is empty.
+// A damaged or missing list is a [*mappedfile.CorruptError].
 func (d *Dir) Kept() (*kept.List, error) {
+	c := d.keptCache
+	c.Lock()
+	defer c.Unlock()
+	if err := c.refresh(d); err != nil {
+		c.stored = nil
+		return kept.NewList(0, nil, nil), err
+	}
+	return c.list, nil
+}
+
+func (c *keptCache) refresh(d *Dir) (err error) {
 	var stamp keptStamp
 	if f, err := d.Open(layout.KeptList); err == nil { // ReadList returns the errors
 		stamp.size = f.Size
 		_, _ = f.ReadAt(stamp.checksum[:], max(0, f.Size-int64(len(stamp.checksum))))
 		f.Close()
 	}
-	c := d.keptCache
-	c.Lock()
-	defer c.Unlock()
-	if c.list != nil && c.stamp == stamp {
-		return c.list, nil
+	if c.stored == nil || c.stamp != stamp {
+		c.stored, err = kept.ReadList(d.Mapped())
+		c.stamp, c.list, c.start = stamp, c.stored, -1
 	}
-	list, err := kept.ReadList(d.Mapped())
-	c.stamp, c.list = stamp, list
-	if err != nil {
-		return kept.NewList(0, nil, nil), err
+	if err != nil || c.stored.IsEmpty() || c.start >= c.stored.Boundary { // the log's start never goes back
+		return err
 	}
-	return list, nil
+	segs, err := d.LogSegments(finding.Ignore)
+	if err != nil || KeptEnd(segs) == c.start {
+		return err
+	}
+	c.list, c.start = c.stored, KeptEnd(segs)
+	if c.start >= c.stored.Boundary {
+		return nil
+	}
+	all := map[names.Queue]kept.Live{}
+	for name, q := range c.stored.Queues {
+		all[name] = kept.Live{First: q.First, Spans: []kept.Span{{To: q.End()}}}
+	}
+	shelf := kept.NewShelf(d.Mapped(), c.stored)
+	defer shelf.Close()
+	c.list, err = shelf.Narrow(all, c.start)
+	return err
 }
 
 // KeptOf returns what is kept of a queue. That is nothing if the list cannot be read; a read of the records reports why.
@@ -154,14 +178,10 @@ func (d *Dir) keptUnit(q names.Queue, at int64) (_ QueueUnit, ok bool, _ error) 
 	if _, named := d.KeptOf(q.Topic, q.ID).At(at); !named {
 		return QueueUnit{}, false, nil
 	}
-	segs, err := d.LogSegments(finding.Ignore)
-	if err != nil {
-		return QueueUnit{}, false, err
-	}
 	k := keptReader{dir: d}
 	defer k.close()
 	r, ok, err := k.message(q, at, finding.Ignore)
-	if !ok || r.PhysicalOffset >= KeptEnd(segs) {
+	if !ok {
 		return QueueUnit{}, false, err
 	}
 	return QueueUnit{q.Topic, q.ID, at, k.chunk.Rows[0].Unit, nil, r.File, r.FileOffset}, true, nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
 	"sort"
@@ -66,15 +65,7 @@ func (p *Plan) commitSuccessor(ctx context.Context, f *file, b []byte) error {
 	if err != nil {
 		return err
 	}
-	queues := maps.Clone(list.Queues)
-	for name, fresh := range w.Runs {
-		q := queues[name]
-		others := slices.DeleteFunc(slices.Clone(q.Runs), func(r kept.Run) bool { return r.File == f.kept.Number })
-		q.Runs = append(others, fresh...)
-		slices.SortFunc(q.Runs, func(a, b kept.Run) int { return cmp.Compare(a.From, b.From) })
-		queues[name] = q
-	}
-	return p.shelf.Commit(kept.NewList(list.Boundary, append(slices.Clone(list.Files), next), queues))
+	return p.shelf.Commit(list.With(next, w.Runs, nil))
 }
 
 // copyLive adds the records that the list names in a file to w. A damaged record stays damaged.

@@ -49,10 +49,6 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if at, err = p.beforeBatch(ctx, at); err != nil {
 		return nil, err
 	}
-	if list, _ := p.dir.Kept(); !list.IsEmpty() && at < list.Boundary { // new records would get the offsets of kept ones
-		return nil, fmt.Errorf("the log cannot end at %d, because retention was interrupted while it deleted the log before %d: "+
-			`run "storectl repair DIR skip" if the log is damaged, and then "storectl expire DIR"`, at, list.Boundary)
-	}
 	p.logEnd = &at
 	if err := p.takeBack(ctx, at); err != nil {
 		return nil, err

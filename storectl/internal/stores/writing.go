@@ -64,14 +64,15 @@ func CheckNoWriter(a *cli.App, dir string, o *rocketstore.Options) error {
 	return err
 }
 
-// Open opens a store and shows the progress of recovery. It refuses to write to a store that is in use.
+// Open opens a store and shows the progress of recovery. It refuses to write to a store that is in use. It never gives a store its
+// first kept file, because RocketMQ would then refuse to start.
 func Open(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options) (*rocketstore.Store, error) {
 	if !o.ReadOnly {
 		if err := CheckUnused(a, dir, o); err != nil {
 			return nil, err
 		}
 	}
-	o.Wiring.Guest = true
+	o.Wiring.Guest, o.Wiring.NoFirstKeptFile = true, true
 	o.TieredDir = cmp.Or(o.TieredDir, a.Tiered)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) // the verbs report in their own words
 	bar := cli.WatchRecovery(a, o)

@@ -32,6 +32,8 @@ type expired struct {
 	Kept     pendingRow   `json:"kept,omitzero"`    // in segments that are due, but stay
 	Dropped  pendingRow   `json:"dropped,omitzero"` // deleted by --force
 	KeptFor  string       `json:"keptFor,omitzero"` // the topic@group that has yet to consume a segment that is old enough
+	// Held is the bytes of further segments that could go if the store had kept files.
+	Held int64 `json:"heldBytes,omitzero"`
 }
 
 // pendingRow counts messages that no consumer could read yet, and the remembered ids of batches.
@@ -65,6 +67,9 @@ Deletion stops at a segment with a delayed message that still waits, or with an 
 --force deletes such segments too, and their messages are never delivered. Add --dry-run to see
 how many. The same holds for the ids of atomic batches that the store still remembers.
 
+If the store has kept files, such messages are copied there instead, unless its program has set
+NoKeptFiles. expire never writes the first kept file, because RocketMQ would then refuse to start.
+
 If the store's program has set KeepUnconsumed, --older-than also stops at a message that a consumer
 group has yet to read. --force overrides that, and so does --max-bytes, as in the program.
 With RefuseWhenFull, only --force takes such a message or a dead letter.
@@ -79,7 +84,7 @@ old offset, but RocketMQ restarts it at 0.`,
 			w.Options.HoldDelayed, w.Options.ReadOnly, w.Options.Retention.KeepQueues = true, o.DryRun, !queues
 			done, err := expireStore(cmd.Context(), a, args[0], &w.Options, o)
 			if err != nil && len(done.Files) > 0 {
-				return errors.Join(printExpired(a, done, o.DryRun), err)
+				return errors.Join(printExpired(a, done, o.DryRun, 0), err)
 			}
 			if err != nil && !stores.IsRefusal(err) {
 				return err
@@ -88,7 +93,7 @@ old offset, but RocketMQ restarts it at 0.`,
 				a.Missing(err)
 				return nil
 			}
-			return printExpired(a, done, o.DryRun)
+			return printExpired(a, done, o.DryRun, heldBytes(cmd.Context(), args[0], w.Options, o, done.LogStart))
 		},
 	}
 	w.AddTo(cmd)
@@ -126,6 +131,22 @@ func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.
 	return done, err
 }
 
+// heldBytes returns how much more of the log could go with a first kept file. The log begins at start. It is 0 if that is unknown.
+func heldBytes(ctx context.Context, dir string, opts rocketstore.Options, o rocketstore.ExpireOptions, start int64) int64 {
+	opts.ReadOnly, opts.Wiring.NoFirstKeptFile, o.DryRun = true, false, true
+	opts.Recovery.Progress = nil // its bar has ended
+	s, err := rocketstore.OpenContext(ctx, dir, &opts)
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = s.Close(ctx) }() // only read
+	could, err := s.Expire(ctx, o)
+	if err != nil || !(*assembly.Store)(s).Kept().List().IsEmpty() {
+		return 0
+	}
+	return max(0, could.LogStart-start)
+}
+
 // warnOfStaleCounts warns if recovery would change the files from which a dry run counts. The real run recovers first.
 func warnOfStaleCounts(ctx context.Context, a *cli.App, dir string, opts *rocketstore.Options) error {
 	if pid, err := repair.InUse(dir); err == nil && pid != 0 {
@@ -147,8 +168,8 @@ func warnOfStaleCounts(ctx context.Context, a *cli.App, dir string, opts *rocket
 	return nil
 }
 
-func printExpired(a *cli.App, done rocketstore.Expired, dryRun bool) error {
-	row := expired{dryRun, done.LogStart, done.Bytes, done.Messages, []expiredRow{}, append([]string{}, done.Queues...), pendingRow(done.Kept), pendingRow(done.Dropped), done.KeptFor}
+func printExpired(a *cli.App, done rocketstore.Expired, dryRun bool, held int64) error {
+	row := expired{dryRun, done.LogStart, done.Bytes, done.Messages, []expiredRow{}, append([]string{}, done.Queues...), pendingRow(done.Kept), pendingRow(done.Dropped), done.KeptFor, held}
 	for _, f := range done.Files {
 		row.Files = append(row.Files, expiredRow{f.Name, f.Bytes})
 	}
@@ -185,6 +206,10 @@ func printExpired(a *cli.App, done rocketstore.Expired, dryRun bool) error {
 	}
 	if row.Dropped.Delayed+row.Dropped.Transactions > 0 {
 		fmt.Fprintf(a.Out, "%s %v; no consumer gets them\n", verb, row.Dropped)
+	}
+	if held > 0 {
+		fmt.Fprintf(a.Out, "segments of %d bytes stay for a few live messages: expire gives no store its first kept file, "+
+			"because RocketMQ would then refuse to start; the store's own program does\n", held)
 	}
 	fmt.Fprintf(a.Out, "%s %d files of %d bytes and %d queues; %d queue offsets; the log begins at %d\n",
 		verb, len(row.Files), row.Bytes, len(row.Queues), row.Messages, row.LogStart)
