@@ -53,10 +53,10 @@ func newSparseStore(t *testing.T, keeps bool) *sparseStore {
 		res := put("Audit", fmt.Sprintf("line-%02d", i), "KEYS", fmt.Sprintf("user-%02d all", i), "UNIQ_KEY", fmt.Sprintf("AB%02d", i), "TAGS", "red")
 		k.ids = append(k.ids, res.MessageID())
 	}
-	put("Later", "a-timer", "TIMER_DELIVER_MS", fmt.Sprint(time.Now().Add(24*time.Hour).UnixMilli()))
-	put("Later", "a-delay", "DELAY", "18")
-	put("Later", "a-half", "TRAN_MSG", "true", "PGROUP", "shop")
-	put("Jobs", "a-job")
+	put("Later", "t", "KEYS", "a-timer", "TIMER_DELIVER_MS", fmt.Sprint(time.Now().Add(24*time.Hour).UnixMilli()))
+	put("Later", "d", "KEYS", "a-delay", "DELAY", "18")
+	put("Later", "h", "KEYS", "a-half", "TRAN_MSG", "true", "PGROUP", "shop")
+	put("Jobs", "j", "KEYS", "a-job")
 	jobs, err := workqueue.Open(s, "Jobs", "crew", &workqueue.Options{Invisible: time.Hour})
 	require.NoError(t, err)
 	got, err := jobs.Receive(t.Context(), 1)
@@ -120,12 +120,17 @@ func (k *sparseStore) requireAllThere() {
 	require.Equal(k, fmt.Sprintln(auditLines), k.run(0, "cat", "--topic=Audit", "--count"))
 	require.Equal(k, fmt.Sprintln(auditLines), k.run(0, "cat", "--key=all", "--count"))
 	for _, args := range [][]string{{"--id", k.ids[5]}, {"--id=AB05"}, {"--key=user-05"}, {"--topic=Audit", "--queue=0", "--queue-offset=5"}} {
-		require.Contains(k, k.run(0, "get", args...), "line-05", args)
+		require.Contains(k, k.run(0, "get", append(args, "--format=body")...), "line-05", args)
 	}
-	require.Equal(k, auditLines, strings.Count(k.run(0, "get", "--key=all", "--topic=Audit"), "line-"))
+	require.Equal(k, auditLines, strings.Count(k.run(0, "get", "--key=all", "--topic=Audit"), "user-"))
+	k.requirePending()
+}
+
+func (k *sparseStore) requirePending() {
+	k.Helper()
 	pending := k.run(0, "pending")
-	for _, body := range []string{"a-timer", "a-delay", "a-half", "a-job"} {
-		require.Equal(k, 1, strings.Count(pending, body), pending)
+	for _, key := range []string{"a-timer", "a-delay", "a-half", "a-job"} {
+		require.Equal(k, 1, strings.Count(pending, key), pending)
 	}
 }
 
@@ -135,7 +140,7 @@ func TestTheReadingVerbsSeeKeptRecords(t *testing.T) {
 	k.requireAllThere()
 	require.Len(t, k.served(), auditLines)
 	k.run(1, "get", "--id", k.ids[0]) // it was trimmed before the pass
-	require.Equal(t, 3, strings.Count(k.run(0, "tail", "--topic=Audit", "-n3"), "line-"))
+	require.Equal(t, 3, strings.Count(k.run(0, "tail", "--topic=Audit", "-n3"), "user-"))
 	require.Contains(t, k.run(0, "why", "--id", k.ids[2], "--group=slow"), "it is past the message")
 	require.Contains(t, k.run(1, "why", "--id", k.ids[5], "--group=slow"), "2 messages to finish before this one")
 	require.Contains(t, k.run(0, "tx"), "shop")
@@ -186,15 +191,13 @@ func TestAnExportAndADiffHaveTheKeptRecords(t *testing.T) {
 	require.NoError(t, os.WriteFile(lines, []byte(k.run(0, "export", "--state")), 0o600))
 	imported.run(0, "import", lines, "--segment-size=16384", "--queue-segment-size=100", "--index-slots=10", "--index-entries=6")
 	require.Equal(t, k.served(), imported.served())
-	for _, body := range []string{"a-timer", "a-delay", "a-half", "a-job"} {
-		require.Contains(t, imported.run(0, "pending"), body)
-	}
+	imported.requirePending()
 
 	copied := &sparseStore{T: t, dir: k.dir + ".copy"}
 	require.NoError(t, os.CopyFS(copied.dir, os.DirFS(k.dir)))
 	k.run(0, "diff", copied.dir)
 	require.NoError(t, os.Remove(copied.files()[0]))
-	require.Contains(t, k.run(1, "diff", copied.dir), "Audit/0")
+	require.Contains(t, printed(t, 1, "diff", k.dir, copied.dir), "kept file damaged or missing")
 }
 
 func TestTheLogWinsAfterAnInterruptedPass(t *testing.T) {
@@ -242,13 +245,21 @@ func TestCheckReportsLostKeptMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			k := newSparseStore(t, true)
 			tc.harm(k)
-			out := strings.Join(strings.Fields(k.run(1, "check")), " ")
+			status, out, _ := call(t, "check", k.dir)
+			require.NotZero(t, status)
+			out = strings.Join(strings.Fields(out), " ")
 			require.Contains(t, out, tc.want)
 			require.Contains(t, out, "put the file back from a backup")
 			require.NotContains(t, out, "foreign")
-			if name != "the table of keys" {
-				require.NotContains(t, k.run(1, "export", "--topic=Audit"), "user-XX")
-				require.NotContains(t, k.run(1, "why", "--id", k.ids[5]), "was removed")
+			if name == "the table of keys" {
+				return
+			}
+			for _, args := range [][]string{{"export", k.dir}, {"why", k.dir, "--id", k.ids[5]}, {"get", k.dir, "--id", k.ids[5]}} {
+				status, out, errOut := call(t, args...)
+				require.NotZero(t, status, args)
+				require.Contains(t, errOut, "commitlog/kept", args)
+				require.NotContains(t, out, "removed", args)
+				require.NotContains(t, out, `"keys":["user-XX"`, args)
 			}
 		})
 	}
@@ -292,7 +303,7 @@ func TestKeptFilesWithoutTheirLogAreReadButNeverOverwritten(t *testing.T) {
 		return os.Remove(filepath.Join(k.dir, name))
 	}))
 	require.Contains(t, k.run(1, "check"), "the log is missing")
-	require.Contains(t, k.run(1, "cat", "--topic=Audit"), "line-11")
+	require.Contains(t, k.run(1, "cat", "--topic=Audit"), "user-11")
 	_, err := rocketstore.Open(k.dir, nil)
 	require.ErrorContains(t, err, "moving commitlog/kept* away")
 	require.Contains(t, printed(t, 1, "recover", k.dir, "--start-anew"), "moving commitlog/kept* away")
@@ -308,7 +319,7 @@ func TestEraseReplacesAKeptFile(t *testing.T) {
 	want[4] = "*******"
 	require.Equal(t, want, k.served())
 	k.run(1, "get", "--key=user-05")
-	require.Contains(t, k.run(0, "get", "--key=user-06"), "line-06")
+	require.Contains(t, k.run(0, "get", "--key=user-06"), "user-06")
 	k.run(0, "check")
 }
 
@@ -344,11 +355,10 @@ func TestExpireAddsKeptFilesToAStoreThatHasSome(t *testing.T) {
 	}
 	_, end := s.Bounds()
 	require.NoError(t, s.Close(t.Context()))
-	start := k.run(0, "expire", "--json")
 	s = k.open(rocketstore.Retention{})
 	require.NoError(t, s.DeleteTopic(t.Context(), "Clicks"))
 	require.NoError(t, s.Close(t.Context()))
 	require.NotContains(t, k.run(0, "expire"), "its first kept file")
-	require.Contains(t, k.run(0, "expire"), fmt.Sprint("the log begins at ", end-end%16384), start)
+	require.Contains(t, k.run(0, "expire"), fmt.Sprint("the log begins at ", end-end%16384))
 	k.requireAllThere()
 }

@@ -3,6 +3,7 @@ package read
 import (
 	"cmp"
 	"context"
+	"io/fs"
 	"math"
 	"slices"
 
@@ -63,20 +64,9 @@ func (w *logWalk) walkKept(ctx context.Context, d *Dir, end int64, yield func(*L
 
 // file walks the runs of one file, and reports whether to continue.
 func (k *keptWalk) file(ctx context.Context, f kept.File, runs []keptRun) bool {
-	var places []keptPlace
-	for i := range runs {
-		for at := runs[i].From; at < runs[i].To && ctx.Err() == nil; at++ {
-			u, err := k.shelf.Unit(runs[i].queue, at)
-			if err == nil && !u.IsFiller() && k.limits.From <= u.PhysicalOffset && u.PhysicalOffset < k.limits.To {
-				places = append(places, keptPlace{u.PhysicalOffset, at, &runs[i].queue})
-			}
-			if err == nil {
-				continue
-			}
-			if more := k.fail(err); !more || !k.dir.Exists(f.Name()) { // one finding is enough for a missing file
-				return more
-			}
-		}
+	places, more := k.placesIn(ctx, f, runs)
+	if !more {
+		return false
 	}
 	slices.SortFunc(places, func(a, b keptPlace) int { return cmp.Compare(a.physical, b.physical) })
 	places = slices.CompactFunc(places, func(a, b keptPlace) bool { return a.physical == b.physical }) // light queues share records
@@ -95,6 +85,24 @@ func (k *keptWalk) file(ctx context.Context, f kept.File, runs []keptRun) bool {
 		return false
 	}
 	return true
+}
+
+// placesIn returns the messages of some runs that lie within the limits, and whether to continue.
+func (k *keptWalk) placesIn(ctx context.Context, f kept.File, runs []keptRun) (places []keptPlace, more bool) {
+	for i := range runs {
+		for at := runs[i].From; at < runs[i].To && ctx.Err() == nil; at++ {
+			u, err := k.shelf.Unit(runs[i].queue, at)
+			if err != nil {
+				more = k.fail(err)
+				if info, err := fs.Stat(k.dir.FS, f.Name()); !more || err != nil || info.Size() < f.Size() { // all later rows are gone too
+					return places, more
+				}
+			} else if !u.IsFiller() && k.limits.From <= u.PhysicalOffset && u.PhysicalOffset < k.limits.To {
+				places = append(places, keptPlace{u.PhysicalOffset, at, &runs[i].queue})
+			}
+		}
+	}
+	return places, true
 }
 
 // fail reports damage, and yields any other error. It reports whether to continue.

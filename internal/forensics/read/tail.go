@@ -1,6 +1,7 @@
 package read
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -30,7 +32,7 @@ type TailOptions struct {
 
 // Tail yields records as they are appended to the log, until ctx ends, Wait fails or the caller stops. It waits for
 // partly written records. It reports and skips damage once an intact record follows. If the log is truncated, Tail
-// continues at the new end. If unread segments are removed, it reports the gap and continues after it.
+// continues at the new end. If unread segments are removed, it reports the gap and continues with what is kept of them.
 //
 // An error means that something could not be read. The caller may continue.
 func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(finding.Finding)) iter.Seq2[LogRecord, error] {
@@ -98,11 +100,9 @@ func (t *tailer) poll(ctx context.Context) (more bool, err error) {
 	n, ok := storefs.SegmentOf(segs, t.next)
 	switch {
 	case !ok && n < len(segs): // a gap
-		t.report(finding.Finding{
-			Kind: finding.Gap, Severity: finding.Warning, File: segs[n].File, From: t.next, To: segs[n].Start,
-			Text: fmt.Sprintf("%d bytes were removed before they were read", segs[n].Start-t.next),
-		})
-		t.next = segs[n].Start
+		if !t.passGap(ctx, segs[n]) {
+			return false, finding.ErrStop
+		}
 	case !ok && t.next > segs[len(segs)-1].End(): // the log was cut
 		t.next, err = t.dir.DataEnd(ctx, segs)
 		return false, err
@@ -118,6 +118,20 @@ func (t *tailer) poll(ctx context.Context) (more bool, err error) {
 	}
 	defer l.close()
 	return t.readSegment(ctx, l)
+}
+
+// passGap goes on at a segment, after the kept records before it. It reports whether to continue.
+func (t *tailer) passGap(ctx context.Context, seg derive.Segment) bool {
+	_, isKept, _ := t.dir.RecordAt(t.next, finding.Ignore) // the walk reports it
+	if beginsAtKept := isKept && t.next == t.o.From; !beginsAtKept {
+		t.report(finding.Finding{
+			Kind: finding.Gap, Severity: finding.Warning, File: seg.File, From: t.next, To: seg.Start,
+			Text: fmt.Sprintf("%d bytes were removed before they were read", seg.Start-t.next),
+		})
+	}
+	w := &logWalk{limits: LogRange{From: t.next}, report: t.report, withKept: true}
+	t.next = seg.Start
+	return w.walkKept(ctx, t.dir, seg.Start, func(r *LogRecord, err error) bool { return t.yield(*cmp.Or(r, &w.rec), err) })
 }
 
 // readSegment yields the records of one segment from t.next on.
