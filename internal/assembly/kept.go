@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -54,18 +53,6 @@ func (s *opener) openKept() (err error) {
 	return nil
 }
 
-// keptBefore returns the list without the records that an interrupted pass has left in the log too.
-func (s *Store) keptBefore(logStart int64) (*kept.List, error) {
-	list, all := s.kept.List(), map[names.Queue]kept.Live{}
-	if list.Boundary <= logStart {
-		return list, nil
-	}
-	for name, q := range list.Queues {
-		all[name] = kept.Live{First: q.First, Spans: []kept.Span{{To: q.End()}}}
-	}
-	return s.kept.Narrow(all, logStart)
-}
-
 // refuseKeptWithoutLog keeps a new log from using the physical offsets of kept records. A copy or a member gets its log from others.
 func (s *opener) refuseKeptWithoutLog() error {
 	beginsAtZero := s.Mode() == Writer || s.Mode() == Tool && s.opts.Recovery.StartAnew
@@ -88,7 +75,7 @@ func (s *opener) refuseKeptWithoutLog() error {
 // Files that end before those messages go, because readers would look there for the rest. A snapshot has such files if a pass
 // runs after it has copied them.
 func (s *opener) resumeKeptQueues() error {
-	list, err := s.keptBefore(s.report.LogStart)
+	list, err := s.kept.Before(s.report.LogStart)
 	if err != nil {
 		return err
 	}

@@ -131,7 +131,7 @@ func (c *truncation) unlistLog() error {
 		return nil
 	}
 	start, _ := c.log.Bounds()
-	list, err := c.keptBefore(start)
+	list, err := c.kept.Before(start)
 	if err == nil {
 		err = c.kept.Commit(list)
 	}

@@ -63,21 +63,17 @@ func (c *keptCache) refresh(d *Dir) (err error) {
 	if err != nil || c.stored.IsEmpty() || c.start >= c.stored.Boundary { // the log's start never goes back
 		return err
 	}
+	if d.HasPushdown() { // the kept records also stand in for the gaps in a backup's log
+		return nil
+	}
 	segs, err := d.LogSegments(finding.Ignore)
 	if err != nil || KeptEnd(segs) == c.start {
 		return err
 	}
-	c.list, c.start = c.stored, KeptEnd(segs)
-	if c.start >= c.stored.Boundary {
-		return nil
-	}
-	all := map[names.Queue]kept.Live{}
-	for name, q := range c.stored.Queues {
-		all[name] = kept.Live{First: q.First, Spans: []kept.Span{{To: q.End()}}}
-	}
+	c.start = KeptEnd(segs)
 	shelf := kept.NewShelf(d.Mapped(), c.stored)
 	defer shelf.Close()
-	c.list, err = shelf.Narrow(all, c.start)
+	c.list, err = shelf.Before(c.start)
 	return err
 }
 

@@ -60,6 +60,18 @@ func (s *Shelf) Narrow(live map[names.Queue]Live, logStart int64) (*List, error)
 	return l, nil
 }
 
+// Before returns the present list without the records that an interrupted pass has left in the log too.
+func (s *Shelf) Before(logStart int64) (*List, error) {
+	list, all := s.List(), map[names.Queue]Live{}
+	if list.Boundary <= logStart {
+		return list, nil
+	}
+	for name, q := range list.Queues {
+		all[name] = Live{First: q.First, Spans: []Span{{To: q.End()}}}
+	}
+	return s.Narrow(all, logStart)
+}
+
 // split returns the parts of some runs that lie in some spans before a queue offset, and the other parts.
 func split(runs []Run, spans []Span, end int64) (inside, outside []Run) {
 	for _, run := range runs {
