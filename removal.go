@@ -52,8 +52,8 @@ type ExpireOptions struct {
 	MaxBytes int64
 	// Files limits the number of commit log segments to delete. Default: no limit.
 	Files int
-	// Force also deletes segments with delayed messages that still wait, or with open transactions. Those messages are lost.
-	// So are, at the next opening, the ids of batches that cannot move. It also overrides KeepUnconsumed and RefuseWhenFull.
+	// Force overrides KeepUnconsumed and RefuseWhenFull, and copies what is [Owed] at any price. What cannot be copied is lost:
+	// under Retention.NoKeptFiles, on a full disk, or an open transaction of 3.1.
 	Force bool
 	// DryRun only reports what would be deleted. It also works on a read-only store. It does not foresee the trims of
 	// Retention.TopicAge.
@@ -63,18 +63,18 @@ type ExpireOptions struct {
 // Expired lists what was deleted, or what a dry run would delete.
 type Expired struct {
 	LogStart int64         // physical offset at which the log starts afterwards
-	Files    []ExpiredFile // in order of deletion: commit log, queues, index, redo log, state table
+	Files    []ExpiredFile // in order of deletion: commit log and kept files, queues, index, redo log, state table
 	Queues   []string      // folders of the removed queues, relative to the store
-	Bytes    int64         // total length of Files; sparse files free less
+	Bytes    int64         // total length of Files; sparse files free less, and new kept files take some
 	Messages int64         // queue offsets that are no longer readable, over all queues
-	Kept     Owed          // pending messages in segments that were due; the first of these segments ended the deletion
+	Kept     Owed          // pending messages in the segments that were due, but have stayed
 	Dropped  Owed          // pending messages that were deleted by force
 	KeptFor  string        // the topic@group for which [Retention].KeepUnconsumed keeps old segments, the live copy, "the backup", or ""
 }
 
 // Owed counts messages that the store has accepted, but that no consumer could read yet, and ids that it must remember.
 type Owed struct {
-	Delayed      int64 // they wait for a delay level, or in the timer, as the check points of jobs do too
+	Delayed      int64 // they wait for a delay level, or in the timer
 	Transactions int64 // they are neither committed nor rolled back
 	IDs          int64 // of [Batch.IfNew], within [Options].DedupWindow
 	Jobs         int64 // of work queues and POP: in flight, waiting for another attempt, or dead under [Retention].RefuseWhenFull
@@ -87,10 +87,9 @@ type ExpiredFile struct {
 }
 
 // Expire frees disk by deleting the oldest commit log segments, while [Store.Trim] removes messages of one queue. It works at any
-// hour, and stops at the first segment that is not due or has [Owed] messages. Then it deletes the queue, index and transaction
-// files that refer only to deleted records, and removes empty queues. A segment that removals have emptied is always due, and
-// [Retention].TopicAge and KeepUnconsumed apply. Timers, jobs, ids and values are first written again at the end of the log,
-// unless the store has [Options].HoldDelayed.
+// hour, and copies what must stay as [Retention] describes. Then it deletes the queue, index and transaction files that refer only
+// to deleted records, and removes empty queues. What removals have left dead is always due, and [Retention].TopicAge and
+// KeepUnconsumed apply.
 //
 // The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until
 // they are released. A crash at any point is safe. If ctx ends, the result lists what was deleted so far.

@@ -13,12 +13,11 @@ import (
 // The zero value deletes only what [Store.Trim] and [Store.DeleteTopic] have removed, and finished copies of jobs and timers.
 // A RocketMQ broker keeps 72 hours by default. The rules work in the background. [Store.Expire] deletes on request.
 //
-// Retention deletes whole segments, oldest first, and stops at the first segment that no rule selects. It never deletes
-// the segment that is being written.
+// Retention deletes whole segments, oldest first, but never the one that is being written. It first copies what must stay into
+// kept files: the messages that no rule takes, and anything [Owed], such as a delayed message that still waits. Those keep their
+// ids, queue offsets and keys. So the directory takes at most about twice the live bytes and six segments.
 //
-// It also stops at a segment with anything [Owed], such as a delayed message that still waits, and logs that once.
-// Only ForceRatio overrides this. Timers, jobs and the ids of batches are written again at the end of the log instead,
-// unless they fill most of it.
+// It stops where a copy would free too little, and logs that once if something is owed there. Only ForceRatio overrides this.
 type Retention struct {
 	// MaxAge is how long a segment is kept after the store time of its youngest record, whatever the date of the file.
 	// 0 means no limit. Java: fileReservedTime, 72 h.
@@ -28,13 +27,13 @@ type Retention struct {
 	Hours []int
 	// Location is the time zone of Hours. Default time.Local.
 	Location *time.Location
-	// MaxBytes limits the total length of the commit log, at any hour. 0 means no limit. It acts as soon as a put exceeds
+	// MaxBytes limits the total length of the commit log with its kept files, at any hour. 0 means no limit. It acts as soon as a put exceeds
 	// it, and slows puts down if they outrun deletion. If you set FilesPerRound or Interval, they come first.
 	MaxBytes int64
 	// MaxDisk limits the disk space of the whole directory, in bytes. 0 means no limit. It deletes what MaxBytes may, at once and
 	// at any pace. If that is not enough, puts fail with [ErrDiskFull]; what is [Owed] is still delivered.
 	// No put is refused while timers, jobs, ids, values, compacted topics and the files of queues take at most a third of it, unless
-	// something that cannot move holds the oldest segment. [Store.Err] names that.
+	// something that cannot be copied holds the oldest segment. [Store.Err] names that.
 	//
 	// A new store chooses the sizes of its files to fit, unless the options give them. A segment then has up to a sixteenth of
 	// the limit, and a message must fit into one. Open refuses a limit that the sizes cannot meet, and names the smallest.
@@ -51,7 +50,7 @@ type Retention struct {
 	// RefuseWhenFull gives back pressure. MaxBytes, MaxDisk and DiskRatio then keep a message until every group with an offset in
 	// its topic has finished it. At MaxBytes or MaxDisk, puts fail with [ErrDiskFull] instead, and [Store.Err] names the groups.
 	// A [Batch] that finishes a message of such a group is still stored. Only ForceRatio and ExpireOptions.Force override it.
-	// Dead letters stay too, until they are redriven, cancelled or older than MaxAge; retention writes them again as it does jobs.
+	// Dead letters stay too, until they are redriven, cancelled or older than MaxAge.
 	// It implies KeepUnconsumed, and is recorded in the same way.
 	RefuseWhenFull bool
 	// NoKeptFiles lets RocketMQ take the directory over at any time, without `storectl convert`. Retention then copies nothing:
@@ -67,7 +66,7 @@ type Retention struct {
 
 	// Above DiskRatio, MaxAge applies at any hour; without MaxAge any segment is deleted. Java: diskMaxUsedSpaceRatio, 0.75.
 	DiskRatio float64
-	// Above ForceRatio, segments are deleted whatever their age, even with pending messages. Java: 0.85.
+	// Above ForceRatio, segments are deleted whatever their age, even if pending messages cannot be copied. Java: 0.85.
 	ForceRatio float64
 	// Above RefuseRatio, puts fail with [ErrDiskFull]. Java: 0.90.
 	RefuseRatio float64

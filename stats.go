@@ -11,7 +11,7 @@ import (
 type Stats struct {
 	// Timers counts the timed messages that wait.
 	Timers int64
-	// OldestTimer is how long ago the oldest of them was put, or rolled by retention.
+	// OldestTimer is how long ago the oldest of them was put.
 	OldestTimer time.Duration
 	// TimerLag is how long the earliest timer is overdue, including those of work queues. It stays near 0 while delivery keeps up.
 	TimerLag time.Duration

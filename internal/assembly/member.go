@@ -51,7 +51,7 @@ type Change struct {
 	Ends    []int
 	// Delay is the progress of the delay level that delivers the records, or nil.
 	Delay *progress.Delay
-	// Owed marks a delivery, an acknowledgement or a record that retention moves. A group that is short of disk should still take some.
+	// Owed marks a delivery or an acknowledgement. A group that is short of disk should still take some.
 	Owed bool
 	// Results receives one result for each run.
 	Results []commitlog.Result

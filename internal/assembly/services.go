@@ -32,7 +32,7 @@ func (s *opener) createServices() error {
 	s.delays = delay.New(store, delay.Options{
 		Deriver: s.deriver, Hold: s.Mode().Holds(), Refusal: s.CheckWritable, Ended: s.hasEnded, Logger: s.opts.Logger,
 	})
-	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Refusal: s.CheckWritable, Logger: s.opts.Logger})
+	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Logger: s.opts.Logger})
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.Mode().OnlyReads(), Widen: s.Widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
 		Reserve: s.reserve,

@@ -15,16 +15,6 @@ func NewTurn() Turn { return make(Turn, 1) }
 // Lock waits for the turn, however long that takes.
 func (t Turn) Lock() { t <- struct{}{} }
 
-// TryLock takes the turn if it is free, and reports that.
-func (t Turn) TryLock() bool {
-	select {
-	case t <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
 // Unlock ends the turn.
 func (t Turn) Unlock() { <-t }
 

@@ -1,7 +1,7 @@
 // Package reserve keeps a little disk space for the work that makes room on a full disk.
 //
 // Making room needs room. A trim is a record in the log. Before retention deletes a segment, the segment must be dispatched, its timers
-// and jobs must be written again, and some state must be saved. A store that had let puts take the last block could do none of that.
+// and jobs must be copied, and some state must be saved. A store that had let puts take the last block could do none of that.
 //
 // The reserve is the file rocketstore.reserve, whose blocks are allocated but never written. So no other program can take them.
 // It starts with at most 2 MiB, and grows with the log up to 32 MiB. Small or sparse segments ([SizeFor]) and a small disk keep it smaller.
@@ -22,19 +22,19 @@
 //	use         work, for example                                                   takes at most  leaves
 //	None        ordinary puts                                                       nothing        32 MiB
 //	Completing  deliveries, acknowledgements, ends of transactions                  16 MiB         16 MiB
-//	Freeing     moves by retention; finishing a message of the oldest segment       24 MiB          8 MiB
+//	Freeing     kept files; finishing a message of the oldest segment               24 MiB          8 MiB
 //	Removal     trims, deletions of topics and groups, resets                       28 MiB          4 MiB
 //	Unblocking  removals in a compacted topic, whose copies can hold deletion back  30 MiB          2 MiB
 //	State       dispatch, the store's checkpoints, saved offsets                    32 MiB         nothing
 //
-// The delivery of a timer is always Completing. A timer does not hold the oldest segment, because retention can move it.
+// The delivery of a timer is always Completing. A timer does not hold the oldest segment, because retention can copy it.
 //
 // # From a full disk to the next put
 //
 //  1. A put fails with ENOSPC. [Reserve.Refused] records that, and wakes retention through [Reserve.Filled].
 //  2. Deliveries go on, and may take 16 MiB. From the first piece on, [Reserve.Admit] refuses puts before they reach the log.
 //  3. Retention runs at once, and then every second. It applies MaxAge even outside its Hours. Say that the oldest segment, of 1 GiB, is due
-//     but holds 3 MiB of timers. Retention writes them again as Freeing, which still has 8 MiB, and deletes the segment.
+//     but holds 3 MiB of timers. Retention copies them as Freeing, which still has 8 MiB, and deletes the segment.
 //  4. [Reserve.Check] makes the reserve whole from the freed room, and the next put succeeds.
 //
 // Retention never deletes the last segment. If that is the only one, and is due or must grow old, a store that writes its own log first
@@ -59,5 +59,5 @@
 // take the rest at any moment, and some file layers do not know their size.
 //
 // All work could share one reserve. A backlog of deliveries would then spend it all, and those records free nothing. No room would be
-// left to move the timers of the oldest segment, or to record a trim, and the disk would stay full.
+// left to copy the timers of the oldest segment, or to record a trim, and the disk would stay full.
 package reserve

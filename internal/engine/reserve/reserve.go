@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -26,7 +25,7 @@ type Use uint8
 const (
 	None       Use = iota
 	Completing     // deliveries, acknowledgements and ends of transactions: half
-	Freeing        // the same for a record of the oldest segment, and what retention moves: three quarters
+	Freeing        // the same for a record of the oldest segment, and kept files: three quarters
 	Removal        // trims and deletions of topics: seven eighths
 	Unblocking     // the same for a compacted topic, whose copies can hold back all other deletions: all but one piece
 	State          // derived files and saved state: all
@@ -345,29 +344,6 @@ func (r *Reserve) Check() {
 	if logHasGrown || r.logHasRoom() {
 		r.refusal.CompareAndSwap(last, nil)
 	}
-}
-
-// Room returns about how many bytes a use could still add to the log, or math.MaxInt64 if the file system does not tell.
-func (r *Reserve) Room(u Use) int64 {
-	if r == nil {
-		return math.MaxInt64
-	}
-	usage, err := mappedfile.FolderUsage(r.fsys, layout.CommitLog)
-	files, listErr := r.fsys.ReadDir(layout.CommitLog)
-	if err != nil || listErr != nil {
-		return math.MaxInt64
-	}
-	end := r.log.Written()
-	used := end % r.log.SegmentSize()
-	room, last := usage.Total-usage.Used+usage.Reserved-used, mappedfile.SegmentName(end-used)
-	for _, e := range files {
-		if e.Name() >= last {
-			room += fileinfo.EntryBlocks(e)
-		}
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return room + max(0, r.leftFor(u))
 }
 
 // logHasRoom reports whether the disk has room for the log's next step.

@@ -54,15 +54,5 @@ func (r *Reserve) Grow() {
 	})
 }
 
-// Lacks reports whether the disk is full, and a use has less than so many bytes of the reserve left.
-func (r *Reserve) Lacks(u Use, bytes int64) bool {
-	if r == nil || !r.short.Load() {
-		return false
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.leftFor(u) < bytes
-}
-
 // leftFor returns the bytes that a use may still take. They are negative once a later use has taken some. The caller holds mu.
 func (r *Reserve) leftFor(u Use) int64 { return r.have - u.leaves()*(r.Size()/pieces) }

@@ -26,9 +26,7 @@ const defaultWindow = 10 * time.Minute
 type Options struct {
 	// Window is how long ids are remembered; 0 means the default.
 	Window time.Duration
-	// Refusal returns why the store accepts no records at present, or nil.
-	Refusal func() error
-	Logger  *slog.Logger
+	Logger *slog.Logger
 }
 
 // Service implements [service.Service]. Lock order: committing before mu.

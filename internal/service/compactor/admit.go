@@ -126,37 +126,32 @@ func (a *admission) checkTransaction(physical int64) error {
 	return a.checkWaiting(&r, "a transaction is open", "roll it back")
 }
 
-// checkQueued is checkWaiting for a queue offset. It reports whether retention has deleted the record. A damaged one passes.
-func (a *admission) checkQueued(ctx context.Context, q names.Queue, at int64, kind, remedy string) (gone bool, _ error) {
+// checkQueued is checkWaiting for a queue offset. A deleted or damaged record passes.
+func (a *admission) checkQueued(ctx context.Context, q names.Queue, at int64, kind, remedy string) error {
 	r, err := a.source.Record(q.Topic, q.ID, at)
 	a.checked[q] = at + 1
 	if r != nil && !a.store.Removed(r) {
 		err = a.checkWaiting(r, kind, remedy)
 	} else if reader.IsLost(err) {
-		return false, ctx.Err()
+		err = nil
 	}
-	return r == nil, cmp.Or(err, ctx.Err())
+	return cmp.Or(err, ctx.Err())
 }
 
-// checkTimers reads the records while delivery goes on. If one is gone, retention may have rolled it, so it looks again.
+// checkTimers reads the records while delivery goes on.
 func (a *admission) checkTimers(ctx context.Context) error {
 	q := names.Queue{Topic: names.TimerTopic}
-	for again := true; again; {
-		var waiting timerindex.Set
-		err := a.opts.Others.WithTimers(ctx, func(x *timerindex.Index) error {
-			waiting = x.Waiting(timerindex.Messages)
-			return nil
-		})
-		again = false
-		if err != nil {
+	var waiting timerindex.Set
+	err := a.opts.Others.WithTimers(ctx, func(x *timerindex.Index) error {
+		waiting = x.Waiting(timerindex.Messages)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for at := range waiting.Within(a.checked[q], math.MaxInt64) {
+		if err := a.checkQueued(ctx, q, at, "a timer waits", "cancel it"); err != nil {
 			return err
-		}
-		for at := range waiting.Within(a.checked[q], math.MaxInt64) {
-			gone, err := a.checkQueued(ctx, q, at, "a timer waits", "cancel it")
-			again = again || gone
-			if err != nil {
-				return err
-			}
 		}
 	}
 	return nil
@@ -170,7 +165,7 @@ func (a *admission) checkDelayed(ctx context.Context) error {
 			if !level.Waits(at) {
 				continue
 			}
-			if _, err := a.checkQueued(ctx, q, at, "a delayed message waits", "let it arrive and trim the queue past it"); err != nil {
+			if err := a.checkQueued(ctx, q, at, "a delayed message waits", "let it arrive and trim the queue past it"); err != nil {
 				return err
 			}
 		}

@@ -118,7 +118,7 @@ func (d *delivery) deliverDue(ctx context.Context, now int64) error {
 		return err
 	}
 	if d.index.NextDue() > d.settledAt || now < d.settledAt { // a backlog need not wait for dispatch after each pass
-		if err := d.settleWith(ctx, d.store.WaitPuts); err != nil { // the index has the earlier passes, so their sync can go on
+		if err := d.settle(ctx, d.store.WaitPuts); err != nil { // the index has the earlier passes, so their sync can go on
 			return err
 		}
 		d.settledAt = now

@@ -17,7 +17,7 @@
 //   - What waits derives from the log alone. The service has no progress to save or replicate. So after a crash, a cut or an
 //     election it only builds its index again ([Service.Restore]), and a copy of the log has the same timers.
 //   - A delivery and the done list that ends its timer are one atomic batch. The log has both or neither.
-//   - A done list follows its timers in the log. Retention deletes the oldest segments first, so no ended timer comes back.
+//   - A done list follows its timers in the log. Retention takes them with it or earlier, so no ended timer comes back.
 //   - Passes take turns ([Service.update]). So a timer is delivered or cancelled, never both.
 //
 // # Passes
@@ -29,11 +29,11 @@
 //
 // [Service.Cancel] is a pass too. RocketMQ reads no done lists, so the pass adds the record by which RocketMQ cancels a timer, a recall.
 //
-// # Rolling
+// # Retention
 //
-// A waiting timer would keep its segment for years. So before retention deletes a segment, it calls [Service.Move]. That rolls
-// the timers: a pass writes each one again at the end of the log, and lists the old record as done. The new record has the physical
-// offset of the first one and the due time in TIMER_ORIGIN. So Cancel still finds the timer by the offset that its put returned.
+// [Service.Name] lists the waiting timers, and retention keeps their records when their segments go. Earlier releases rolled them
+// instead: they wrote each one again, with the physical offset of the first record and the due time in TIMER_ORIGIN. The index
+// still reads those copies, so Cancel finds such a timer by the offset that its put returned.
 //
 // # The clock
 //
@@ -50,8 +50,8 @@
 //	42            12:00:05.100  12:00:05.000
 //
 // The first pass stores: head, copy of 42, copy of 40, done list [42 40]. If a power cut tears that batch, recovery cuts it from its
-// head. No reader has seen a part of it, and both timers wait again. Days later, retention wants the segment of 41. Move stores: head,
-// new timer 43, done list [41]. Then it syncs the log, and the segment can go.
+// head. No reader has seen a part of it, and both timers wait again. Days later, retention deletes these segments, and
+// keeps the record of 41 alone.
 //
 // # Why not a time in a file
 //

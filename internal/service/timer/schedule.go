@@ -18,7 +18,7 @@ import (
 // MaxDelay is ten years with their leap days and a day for time zones, in ms.
 const MaxDelay int64 = (10*365 + 4) * 24 * 60 * 60 * 1000
 
-// growth is the most bytes that rolling and delivery add to a record.
+// growth is the most bytes that delivery adds to a record.
 const growth = change.MaxGrowth
 
 // Wish is when a message wants to be delivered. The zero value means at once.

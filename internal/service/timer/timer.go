@@ -124,11 +124,8 @@ func (s *Service) dropUnkept() {
 	}
 }
 
-// settle is catchUp that also waits for the records which dispatch has not reached.
-func (s *Service) settle(ctx context.Context) error { return s.settleWith(ctx, s.store.WaitReadable) }
-
-// settleWith is settle for the records that wait covers.
-func (s *Service) settleWith(ctx context.Context, wait func(context.Context) error) error {
+// settle is catchUp that first waits for the records that dispatch has not reached, as far as wait covers them.
+func (s *Service) settle(ctx context.Context, wait func(context.Context) error) error {
 	_, end := s.store.Reader().Bounds()
 	if err := s.store.Reader().Unstage(end); err != nil { // a recall may be among the staged records
 		return err
