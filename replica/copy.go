@@ -204,8 +204,8 @@ func (c *Copy) followMaster(ctx context.Context, writer *tableWriter, reopen ope
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case errors.Is(err, errStaged):
-			if err := writer.install(ctx, reopen); err != nil {
+		case errors.Is(err, errStaged), errors.Is(err, errKept):
+			if err := writer.install(ctx, reopen, errors.Is(err, errStaged)); err != nil {
 				return err
 			}
 			continue

@@ -48,6 +48,7 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 	queues := t.queues(!l.tables.hasEnds)
 	if !l.tables.hasEnds {
 		queues = append(queues, l.deletedQueues()...)
+		queues = append(queues, l.store.Kept().List().SortedQueues()...) // later messages than the kept ones may be gone
 	}
 	for _, q := range queues {
 		own, _ := (*rocketstore.Store)(l.store).Queue(q.Topic, q.ID)

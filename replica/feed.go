@@ -33,7 +33,7 @@ const linger = 25 * time.Millisecond
 // whole log. Feed closes conn and always returns an error: [ErrBehind] if the follower needs deleted segments, and
 // [ErrInvalid] if it claims bytes that it cannot have.
 //
-// A [Copy] that begins late also uses such connections to fetch old values and the compacted topics.
+// A [Copy] that begins late also uses such connections to fetch the kept files, old values and the compacted topics.
 //
 // A segment that is old or emptied by removals waits for the follower, for up to ten minutes. Limits on size do not wait.
 func Feed(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FeedOptions) error {
@@ -81,7 +81,7 @@ func (f *feeder) readReports(ctx context.Context) error {
 			return err
 		}
 		offset := int64(binary.BigEndian.Uint64(b[:]))
-		asksForState := offset == requestCatalog || offset == requestCompaction
+		asksForState := offset == requestCatalog || offset == requestCompaction || offset == requestKept
 		switch {
 		case first && asksForState:
 			return f.sendState(ctx, offset)

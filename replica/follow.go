@@ -29,6 +29,8 @@ type FollowOptions struct {
 // Follow appends the log that [Feed] sends on conn to s, until ctx ends or the connection fails. For a Java master, use
 // [Copy]. Open s with the master's [rocketstore.Store.Layout] and with HoldDelayed, and do not put into it.
 // The log does not say which topics are compacted: call [rocketstore.Store.SetCompacted] on s too.
+// Nor does it hold the kept files and values from before its start. So an empty store that follows a master which has
+// deleted segments gets a warning at each opening. Begin with a snapshot of the master instead, or use [Copy].
 //
 // Follow acknowledges only durable bytes, under every sync policy. With [rocketstore.SyncInterval] it catches up faster,
 // because it receives while it syncs. Readers of s may then see a message before it is durable.
@@ -144,7 +146,10 @@ func (f *follower) checkHeader(h header, frame int) error {
 		return fmt.Errorf("%w: a frame at offset %d, want %d", ErrInvalid, h.offset, want)
 	case f.anyStart:
 		f.log.offset = h.offset
-		return nil
+		if h.offset == 0 || f.log.store.Mode() == assembly.Member || f.log.store.Mode() == assembly.HeldMember { // a member fetches the rest
+			return nil
+		}
+		return f.log.store.Compactor().MarkPartial(nil)
 	case h.offset > want:
 		return linkError{behind(want, h.offset)}
 	}

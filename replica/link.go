@@ -50,6 +50,9 @@ func (l *link) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if l.ownEnd == 0 && l.master.ours && from > l.tables.keptBefore {
+		return l.fetchKept(ctx)
+	}
 	l.synced.Store(from)
 	l.tracker.setSynced(from)
 	l.tracker.setMaster(l.initial)
@@ -72,7 +75,9 @@ func (l *link) findStart(ctx context.Context) (int64, error) {
 	start, end := l.store.Bounds()
 	l.ownEnd = end
 	switch {
-	case end == 0, start == end && end == l.initial.start:
+	case end == 0:
+		return max(l.initial.start, l.tables.keptBefore), nil
+	case start == end && end == l.initial.start:
 		return l.initial.start, nil
 	case end <= l.initial.start:
 		return 0, behind(end, l.initial.start)

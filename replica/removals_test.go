@@ -70,26 +70,20 @@ func TestACopyFollowsATopicThroughItsDeletion(t *testing.T) {
 	})
 }
 
-func TestACopyThatBeginsAfterExpiryHasTheValues(t *testing.T) {
-	for name, tool := range map[string]bool{"by the master": false, "by a tool": true} {
-		inBubble(t, name, func(t *testing.T) {
-			o := small(memfs.New())
-			o.HoldDelayed = tool
-			master, backup := open(t, "", o), newStore(t)
-			setValue(t, master, "v")
-			put(t, master, "a", 80)
-			expire(t, master)
-			o.HoldDelayed = false
-			if tool {
-				require.NoError(t, master.Close(t.Context()))
-				master = open(t, "", o)
-			}
-			require.NoError(t, master.Trim(t.Context(), "T", 0, 50))
-			time.Sleep(2 * time.Minute)
-			require.NoError(t, connect(t, master, backup, nil))
-			requireSameCatalog(t, master, backup)
-		})
-	}
+func TestALateFollowWarnsThatItLacksOldValues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		master, o := newStore(t), small(memfs.New())
+		backup := open(t, "", o)
+		setValue(t, master, "v")
+		put(t, master, "a", 80)
+		expire(t, master)
+		require.NoError(t, connect(t, master, backup, nil))
+		requireSameLog(t, master, backup)
+		require.NoError(t, backup.Close(t.Context()))
+		warnings := open(t, "", o).Report().Warnings
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0].Text, "may lack old values")
+	})
 }
 
 // stalledCopy connects a follower that confirms an offset and then reads without storing anything, until the test ends.

@@ -14,14 +14,16 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// RocketMQ's protocol carries only the commit log. A copy that begins late fetches the catalog and the compaction logs of a
-// rocketstore master on further connections. It sends one of these instead of the first report, and the master repeats it.
+// RocketMQ's protocol carries only the commit log. A copy that begins late fetches the kept files, the catalog and the compaction logs
+// of a rocketstore master on further connections. It sends one of these instead of the first report, and the master repeats it.
 // Then the copy sends the start of its log, and the master the state.
 const (
 	requestCatalog    int64 = -0x5253_0001
 	requestCompaction int64 = -0x5253_0002
+	requestKept       int64 = -0x5253_0003
 )
 
 const (
@@ -33,6 +35,11 @@ const (
 
 // errStaged ends a link whose store must close, so that the master's compaction logs can take the place of its own.
 var errStaged = errors.New("the compaction logs have arrived")
+
+// errKept ends a link whose store must open again, so that its queues continue after the master's kept messages.
+var errKept = errors.New("the kept files have arrived")
+
+var errUnknownRequest = errors.New("the master does not know this request; upgrade it")
 
 // sendState answers such a request.
 func (f *feeder) sendState(ctx context.Context, request int64) (err error) {
@@ -46,12 +53,41 @@ func (f *feeder) sendState(ctx context.Context, request int64) (err error) {
 	if _, end := f.store.Bounds(); logStart < 0 || logStart > end {
 		return fmt.Errorf("%w: the follower's log starts at offset %d, but this one ends at %d", ErrInvalid, logStart, end)
 	}
-	if request == requestCatalog {
+	switch request {
+	case requestCatalog:
 		err = statesync.SendCatalog(ctx, f.store.Removals(), f.conn, logStart)
-	} else {
+	case requestKept:
+		err = f.store.SendKept(f.conn)
+	default:
 		err = f.store.Compactor().Share(ctx, f.conn, logStart)
 	}
 	return cmp.Or(err, statesync.ErrSent)
+}
+
+// fetchKept gives an empty copy the master's kept files, and notes where its log must begin. They come before the log, because a list
+// fits only a log that starts at its boundary, and the passes of the copy must know all live records. The list may omit what ends
+// later in the log, so the copy stays partial until fetchState.
+func (l *link) fetchKept(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	source := statesync.Source{Open: func() (io.ReadWriteCloser, error) { return l.request(ctx, requestKept) }}
+	err := statesync.AskKept(source, func(offer *statesync.KeptOffer) error {
+		l.answered = true
+		if err := l.store.FetchKept(ctx, offer, offer.LogStart); err != nil {
+			return err
+		}
+		l.tables.keptBefore = offer.LogStart
+		return nil
+	})
+	switch {
+	case errors.Is(err, errUnknownRequest): // such a master keeps nothing
+		l.tables.keptBefore = l.initial.start
+	case errors.Is(err, mappedfile.ErrCorrupt):
+		return fmt.Errorf("%w: a kept file of the master; try again, or run `storectl check` there: %w", ErrInvalid, err)
+	case err != nil:
+		return err
+	}
+	return errKept
 }
 
 // fetchState gets what a late copy lacks, if that is due. It reports whether compaction logs are staged.
@@ -81,7 +117,7 @@ func (l *link) fetchState(ctx context.Context) (staged bool, err error) {
 func (l *link) fetch(ctx context.Context, name string, request int64, adopt func(io.Reader) error) (done bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	source := statesync.Source{Addr: l.master.addr, Open: func() (io.ReadCloser, error) { return l.request(ctx, request) }}
+	source := statesync.Source{Addr: l.master.addr, Open: func() (io.ReadWriteCloser, error) { return l.request(ctx, request) }}
 	f := statesync.Fetch{Name: name, Wanted: func() bool { return !done }, Sources: func() []statesync.Source { return []statesync.Source{source} }}
 	f.Adopt = func(from io.Reader) error {
 		err := adopt(from)
@@ -104,7 +140,7 @@ func (l *link) fetch(ctx context.Context, name string, request int64, adopt func
 }
 
 // request returns a connection on which the state follows. It closes when ctx ends.
-func (l *link) request(ctx context.Context, request int64) (io.ReadCloser, error) {
+func (l *link) request(ctx context.Context, request int64) (io.ReadWriteCloser, error) {
 	raw, err := l.connectHA(ctx, l.haAddr)
 	if err != nil {
 		return nil, err
@@ -115,7 +151,7 @@ func (l *link) request(ctx context.Context, request int64) (io.ReadCloser, error
 		err = binary.Read(conn, binary.BigEndian, &answer)
 	}
 	if err != nil || answer != request {
-		return nil, cmp.Or(err, errors.New("the master does not know this request; upgrade it"))
+		return nil, cmp.Or(err, errUnknownRequest)
 	}
 	return conn, binary.Write(conn, binary.BigEndian, l.tables.fetchedFor)
 }
@@ -138,12 +174,12 @@ func (l *link) adoptCatalog(from io.Reader) error {
 	return l.store.AdoptCatalog(table.AppendTo(nil))
 }
 
-// install replaces the store by one with the staged compaction logs.
-func (w *tableWriter) install(ctx context.Context, reopen opener) error {
+// install replaces the store by a new one. If staged is set, that has the staged compaction logs.
+func (w *tableWriter) install(ctx context.Context, reopen opener, staged bool) error {
 	if err := w.store.Close(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
-	if start, _ := w.store.Bounds(); start == w.fetchedFor { // else a deletion was under way, and the next link asks again
+	if start, _ := w.store.Bounds(); staged && start == w.fetchedFor { // else a deletion was under way, and the next link asks again
 		if err := compactor.Install(w.fsys); err != nil {
 			return err
 		}

@@ -84,7 +84,7 @@ func TestALateCopyThatIsToEndAsksAgainAfterAFailure(t *testing.T) {
 		m, disk, calls := startExpiredMaster(t), memfs.New(), 0
 		require.NoError(t, m.copyByFeed(t, disk, func(conn net.Conn) net.Conn {
 			calls++
-			if calls == 3 { // after those for the log and the catalog
+			if calls == 5 { // after those for the kept files, the log and the catalog
 				_ = conn.Close()
 			}
 			return conn
@@ -117,7 +117,7 @@ func TestALateCopyBecomesWholeOnceItsMasterAnswers(t *testing.T) {
 }
 
 func FuzzRequestForStateSync(f *testing.F) {
-	for _, request := range []int64{-0x5253_0001, -0x5253_0002} {
+	for _, request := range []int64{-0x5253_0001, -0x5253_0002, -0x5253_0003} {
 		f.Add(request, int64(0))
 		f.Add(request, int64(-1))
 	}

@@ -85,6 +85,7 @@ type tableWriter struct {
 	ahead       map[groupQueue]bool // the offsets that the copy has kept after the master lost them
 	fetchedAt   time.Time           // when fetchState last failed
 	fetchedFor  int64               // start of the log at its last attempt
+	keptBefore  int64               // the store has the master's kept files from before this physical offset
 }
 
 // groupQueue is a queue as one group reads it.

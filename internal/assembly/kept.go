@@ -50,6 +50,7 @@ func (s *opener) openKept() (err error) {
 		}
 		s.warnings = append(s.warnings, recovery.Warning{Kind: kinds.Missing, File: damage.File, Text: damage.Err.Error()})
 	}
+	s.kept.Doubt = s.doubtKept
 	return nil
 }
 
@@ -75,7 +76,11 @@ func (s *opener) refuseKeptWithoutLog() error {
 // Files that end before those messages go, because readers would look there for the rest. A snapshot has such files if a pass
 // runs after it has copied them.
 func (s *opener) resumeKeptQueues() error {
-	list, err := s.kept.Before(s.report.LogStart)
+	start := s.report.LogStart
+	if s.report.LogEnd == 0 && !s.Mode().isMember() { // a late copy gets its kept files before its log
+		start = s.kept.List().Boundary
+	}
+	list, err := s.kept.Before(start)
 	if err != nil {
 		return err
 	}
@@ -110,11 +115,11 @@ func (s *opener) restartQueue(q *consumequeue.Queue, at int64) error {
 
 // KeptAt reports whether a consumer reads a queue offset from the kept files. The queue may be nil.
 func (s *Store) KeptAt(q *consumequeue.Queue, at int64) bool {
-	k, ok := s.reader.KeptOf(q)
-	if !ok {
+	if q == nil || at < 0 || at >= s.reader.FirstInLog(q) {
 		return false
 	}
-	return max(k.First, s.removals.Floor(q)) <= at && at < s.reader.FirstInLog(q)
+	k, ok := s.reader.KeptOf(q)
+	return s.lacksKept() || ok && max(k.First, s.removals.Floor(q)) <= at
 }
 
 // keptQueue is the [archive.Reader] of a queue's kept messages.
@@ -126,6 +131,9 @@ type keptQueue struct {
 var chunks = sync.Pool{New: func() any { return new(kept.Chunk) }}
 
 func (k keptQueue) Read(from, to int64, b *archive.Batch) (next int64, err error) {
+	if k.store.lacksKept() {
+		return from, errLacksKept
+	}
 	c := chunks.Get().(*kept.Chunk)
 	defer chunks.Put(c)
 	for next, to = from, min(to, k.store.reader.FirstInLog(k.queue)); next < to && b.Room() > 0; {

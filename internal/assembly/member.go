@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
@@ -37,8 +38,8 @@ type Replicator interface {
 	SaveTable(t config.Table) error
 	// ShareOffsets returns nil once any later leader would have the present consumer offsets.
 	ShareOffsets() error
-	// Expire allows all members to delete the log before a physical offset.
-	Expire(before int64) error
+	// Expire allows all members to delete the log before a physical offset, once they have a list of kept files.
+	Expire(before int64, list *kept.List) error
 	// CheckUpgraded returns nil once all members run this release.
 	CheckUpgraded() error
 }
@@ -108,11 +109,11 @@ func (s *Store) ShareOffsets() error {
 }
 
 // allowExpiry returns nil once the log before a physical offset may be deleted.
-func (s *Store) allowExpiry(before int64) error {
+func (s *Store) allowExpiry(before int64, list *kept.List) error {
 	if !s.Mode().isMember() {
 		return nil
 	}
-	if err := s.member.Expire(before); err != nil {
+	if err := s.member.Expire(before, list); err != nil {
 		return err
 	}
 	return s.compactor.Secure(context.Background(), service.Deletion{Before: before}) // the group may have agreed on a compacted topic first

@@ -46,10 +46,17 @@ type retainedStore struct{ store *Store }
 
 func (r retainedStore) Now() int64               { return r.store.Now() }
 func (r retainedStore) Leads() bool              { return r.store.leads() }
-func (r retainedStore) Agree(before int64) error { return r.store.allowExpiry(before) }
-func (r retainedStore) Agreed() int64            { return 0 }
 func (r retainedStore) MayKeep() bool            { return r.store.mayKeep() }
 func (r retainedStore) Removed() <-chan struct{} { return r.store.removals.Removed() }
+
+func (r retainedStore) Agree(before int64, list *kept.List) error {
+	return r.store.allowExpiry(before, list)
+}
+
+func (r retainedStore) Agreed() int64 {
+	start, _ := r.store.agreed()
+	return start
+}
 
 func (r retainedStore) Tidy()             { r.store.compactor.Hurry() }
 func (r retainedStore) IsTidying() bool   { return r.store.compactor.HasGarbage() }

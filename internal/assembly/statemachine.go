@@ -124,7 +124,8 @@ func (s *Store) ExpireAgreed(ctx context.Context, before int64) error {
 	if err := s.removals.Restore(); err != nil { // the last chance for a damaged record of the catalog
 		return err
 	}
-	return s.retention.ExpireAgreed(ctx, before)
+	start, sum := s.agreed() // together, because a later list may be the one that covers start
+	return s.retention.ExpireAgreed(ctx, max(before, start), sum)
 }
 
 // Positions returns the physical offsets up to which the log is synced and dispatched. It never waits for the disk.

@@ -70,13 +70,19 @@ func (m *Member) dropDamagedCatalog(fsys mappedfile.FS) error {
 
 // copyCatalog follows copyLog. It waits for another member's catalog, if this member needs one.
 func (m *Member) copyCatalog(target *state) error {
-	if !m.wantsCatalog() {
-		return nil
-	}
-	return m.syncState(target, &wantedState{
+	w := &wantedState{
 		name: "catalog", verb: verbCatalog, file: catalogWanted, complete: m.completeCatalog, adopt: m.receiveCatalog,
 		waiting: "a member with the group's values and deleted topics; if none is left, remove " + catalogWanted + " to go on with those in the log",
-	})
+	}
+	if m.wantsCatalog() {
+		return m.syncState(target, w)
+	}
+	// A lost segment may have expired before the member could fetch it. All members may miss the same records, so it asks only once.
+	if isStarting := m.state.Index == 0; isStarting && m.store.Load().Removals().Misses(target.Next[names.CatalogTopic][0]) {
+		w.once = true
+		return m.syncState(target, w)
+	}
+	return nil
 }
 
 func (m *Member) completeCatalog() error {

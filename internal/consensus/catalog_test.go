@@ -321,3 +321,21 @@ func TestATopicThatRocketMQDeletedIsNewOnAllMembers(t *testing.T) {
 		require.Equal(t, []string{"again"}, bodies)
 	})
 }
+
+func TestAMemberGetsTheValuesOfALostSegmentThatHasExpired(t *testing.T) {
+	longtest.Only(t)
+	g := startGroup(t)
+	g.put("Gone", 1)
+	g.change(g.deleting("Gone"))
+	g.change(g.setting("k", "v"))
+	g.put("T", 200)
+	g.cutRaftLog()
+	g.onAll(g.holds("v"))
+	require.NoError(t, g.members[2].Close(t.Context()))
+	require.NoError(t, os.Remove(segmentFile(g.opts[2].Dir, 0)))
+	require.NoError(t, os.Remove(filepath.Join(g.opts[2].Dir, catalog.CacheFile)))
+	g.change(g.expiring(rocketstore.ExpireOptions{MaxBytes: 2 * testSegment}))
+	g.start(2)
+	g.put("T", 1)
+	g.onAll(g.holds("v"))
+}

@@ -48,6 +48,7 @@ type edit struct {
 	Dropped []progress.Offset `json:"dropped,omitempty"`
 	Tables  map[string][]byte `json:"tables,omitempty"`
 	Start   int64             `json:"start,omitempty"` // retention deletes the log before it
+	Kept    keptList          `json:"kept,omitzero"`   // what remains from before Start
 	Peers   []string          `json:"peers,omitempty"`
 	Sizes   compactlog.Sizes  `json:"sizes,omitzero"`
 }

@@ -178,6 +178,8 @@ func (m *Member) firstState(store *assembly.Store, tables []config.Table) (*stat
 	s, own := newState(), store.State()
 	s.Index, s.Release, s.Peers, s.Next = firstSnapshot, m.opts.release, m.opts.Peers, own.Next
 	s.Start, s.End = store.Bounds()
+	list := store.Kept().List()
+	s.Start, s.Kept = max(s.Start, list.Boundary), keptListOf(list) // the group finishes an interrupted pass
 	s.Offsets.setAll(own.Offsets)
 	for _, d := range own.Delays {
 		s.Delays[d.Level] = d

@@ -75,7 +75,8 @@ import (
 // # Snapshots
 //
 // A snapshot is the state as JSON: the log's bounds and checksums, the tables, the progress of consumers and delays, and the next
-// queue offsets, which outlive deleted messages. It holds no log bytes, and no trims or values (catalog.go).
+// queue offsets, which outlive deleted messages. It holds no log bytes, and no trims or values (catalog.go),
+// and of the kept files only a checksum (kept.go).
 // [snapshot.Persist] syncs the store first; [Member.compact] then deletes old entries. A member whose log ends before a snapshot
 // copies the rest from any other member, with replica.Follow, before it installs the state ([fsm.catchUp]).
 //

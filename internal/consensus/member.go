@@ -61,6 +61,7 @@ type Member struct {
 	identity identity   // does not change once the store is open
 	state    *state     // fsm reads it without the lock
 	copying  uint64     // index of the snapshot whose log is being copied, or 0
+	nextKept keptList   // of that snapshot
 	waiting  string
 }
 
@@ -177,6 +178,8 @@ func (m *Member) run() error {
 	m.tasks.Go(m.scrub)
 	m.tasks.Go(m.scrubCompaction)
 	m.tasks.Go(m.repairCompaction)
+	m.tasks.Go(m.followKept)
+	m.tasks.Go(m.scrubKept)
 	m.tasks.Go(m.watchLosses)
 	m.tasks.Go(m.watchRemoval)
 	m.tasks.Go(m.watchReleases)
@@ -259,7 +262,7 @@ func (m *Member) current() state {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state
-	return state{Index: s.Index, Start: s.Start, End: s.End, Peers: s.Peers, Release: s.Release, Compaction: s.Compaction}
+	return state{Index: s.Index, Start: s.Start, End: s.End, Peers: s.Peers, Release: s.Release, Compaction: s.Compaction, Kept: s.Kept}
 }
 
 // setWaiting records and logs what the member waits for.
@@ -277,7 +280,7 @@ func (m *Member) setWaiting(what string) {
 func (m *Member) setCopying(target *state) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.copying = target.Index
+	m.copying, m.nextKept = target.Index, target.Kept
 }
 
 // warnOnce logs a problem with another member, unless it has logged the same text before.

@@ -76,7 +76,7 @@ func (t *Term) reconcile(caughtUp uint64) error {
 			if err := t.raft.RemoveServer(s.ID, 0, 0).Error(); err != nil {
 				return notLeader(err)
 			}
-		case s.Suffrage != raft.Voter && report.Role == Follower && report.Applied >= caughtUp:
+		case s.Suffrage != raft.Voter && report.Role == Follower && report.Waiting != keptAdvice && report.Applied >= caughtUp:
 			m.opts.Logger.Info("a member has caught up and votes", "peer", addr)
 			errs = append(errs, t.raft.AddVoter(s.ID, s.Address, 0, 0).Error())
 		}
@@ -164,7 +164,7 @@ func (t *Term) transferByReports(addr string) error {
 		if at == m.opts.Self || !wanted {
 			continue
 		}
-		if n := t.lastReports()[at].Applied; t.working(s) && n > applied {
+		if n := t.lastReports()[at].Applied; t.working(s) && t.lastReports()[at].Waiting != keptAdvice && n > applied {
 			best, applied = s, n
 		}
 	}

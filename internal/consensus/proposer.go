@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 )
 
@@ -40,8 +41,8 @@ func (r replicator) Append(ctx context.Context, c *assembly.Change) error {
 	return r.propose(ctx, c, &edit{Delay: c.Delay})
 }
 
-func (r replicator) Expire(before int64) error {
-	return r.propose(context.Background(), nil, &edit{Start: before})
+func (r replicator) Expire(before int64, list *kept.List) error {
+	return r.propose(context.Background(), nil, &edit{Start: before, Kept: keptListOf(list)})
 }
 
 // ShareOffsets replicates the consumer offsets now.

@@ -61,6 +61,9 @@ func (m *Member) describeHealth(s *Status) {
 			s.Behind = fmt.Sprintf("lacks the log before offset %d, and fetches it unless it has expired", s.LogStart)
 		}
 	}
+	if s.Waiting == "" && m.lacksKept() {
+		s.Waiting = keptAdvice
+	}
 	if start, ok := m.deletedSegment(); ok {
 		s.Waiting = "a copy of " + m.peerRepairs.store.Load().Log.FileOf(start) + ", which was deleted"
 	}

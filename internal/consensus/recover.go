@@ -130,6 +130,13 @@ func (m *Member) salvage() (Recovered, error) {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("Not all of raft's files could be used, so more may be missing (%v).", err))
 		out.Complete, m.state.Tables = false, nil // the files may be newer
 	}
+	if m.lacksKept() && !m.store.Load().Kept().List().IsEmpty() {
+		return out, errors.New("this member's kept files are older than its log, so finished timers and jobs would return: " +
+			"recover another member, or give up the oldest messages by moving commitlog/kept* away")
+	} else if m.lacksKept() {
+		out.Warnings = append(out.Warnings, "This member lacked the group's kept files, so old messages, timers and jobs are missing.")
+		out.Complete = false
+	}
 	_, out.LogEnd = m.store.Load().Bounds()
 	if m.files != nil {
 		said := m.files.Testimony()

@@ -28,6 +28,7 @@ type peerRepairs struct {
 	damaged chan struct{} // signals damage in a compaction log
 	count   atomic.Int64
 	reads   sync.Map   // by physical offset, the func() error that readers wait for
+	kept    sync.Map   // by the name of a damaged kept file, whether another member may have a sound one
 	whole   sync.Mutex // held while a reader has a whole segment compared
 	writing sync.Mutex
 	reopens atomic.Bool // see watchLosses

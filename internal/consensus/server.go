@@ -66,6 +66,8 @@ func (m *Member) serve(raw net.Conn) {
 		m.serveCatalog(conn, req.LogStart)
 	case verbCompaction:
 		m.serveCompaction(conn, req)
+	case verbKept:
+		_ = m.store.Load().SendKept(compareConn{conn, callTimeout}) // the other side logs a break
 	case verbLog:
 		_ = replica.Feed(m.ctx, m.Store(), conn, nil) // the other side logs a break
 	}
@@ -122,7 +124,7 @@ func (m *Member) handle(req request) (Status, error) {
 	switch req.Verb {
 	case verbStatus:
 		return m.Status(), nil
-	case verbRaft, verbLog, verbCatalog, verbCompaction:
+	case verbRaft, verbLog, verbCatalog, verbCompaction, verbKept:
 		if req.Verb == verbCompaction && req.Part != nil && m.store.Load() != nil { // the caller may be the source that this member waits for
 			return Status{}, m.checkCompare(req)
 		}

@@ -36,6 +36,7 @@ type state struct {
 	Release int                    `json:"release,omitempty"` // that all members run; 0 before the first upgrade
 
 	Compaction compacted.Policy `json:"compaction,omitzero"`
+	Kept       keptList         `json:"kept,omitzero"`
 
 	batchOffsets []progress.Offset // by the batches of the last entry
 }
@@ -119,8 +120,8 @@ func (s *state) edit(e *edit) {
 		s.Offsets.drop(p)
 	}
 	maps.Copy(s.Tables, e.Tables)
-	if e.Start > s.Start {
-		s.Start = e.Start
+	if e.Start > 0 && e.Start >= s.Start { // the list of an earlier boundary lacks the records up to Start
+		s.Start, s.Kept = e.Start, e.Kept
 		maps.DeleteFunc(s.Sums, func(segment int64, _ uint32) bool { return segment < s.Start })
 	}
 	if e.Peers != nil {

@@ -13,6 +13,7 @@ type wantedState struct {
 	name, verb string
 	file       string // exists until the member has its copy; an operator removes it to go on without one
 	waiting    string // for [Status].Waiting
+	once       bool   // ask each member once, whether the file exists or not
 
 	complete func() error // goes on with what the member has
 	adopt    func(io.Reader) error
@@ -23,7 +24,10 @@ func (m *Member) syncState(target *state, w *wantedState) error {
 	m.setWaiting(w.waiting)
 	done := false
 	fetch := statesync.Fetch{Name: w.name, Failed: m.warnOnce, Pause: m.opts.ElectionTimeout}
-	fetch.Wanted = func() bool { return !done && exists(filepath.Join(m.opts.Dir, w.file)) }
+	fetch.Wanted = func() bool { return !done && (w.once || exists(filepath.Join(m.opts.Dir, w.file))) }
+	if w.once {
+		fetch.Pause = 0
+	}
 	fetch.Adopt = func(from io.Reader) error {
 		err := w.adopt(from)
 		done = err == nil
@@ -45,7 +49,7 @@ func (m *Member) syncState(target *state, w *wantedState) error {
 // source returns the source that sends a request to a member.
 func (m *Member) source(s *Status, req request) statesync.Source {
 	req.ID = s.ID
-	return statesync.Source{Addr: s.Addr, Open: func() (io.ReadCloser, error) {
+	return statesync.Source{Addr: s.Addr, Open: func() (io.ReadWriteCloser, error) {
 		conn, _, err := connect(m.ctx, m.from, s.Addr, req)
 		if err != nil {
 			return nil, err

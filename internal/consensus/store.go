@@ -76,6 +76,9 @@ func (m *Member) repairFiles() error {
 	if err := m.withFiles(m.dropDamagedCatalog); err != nil {
 		return err
 	}
+	if err := m.withFiles(m.dropDamagedList); err != nil {
+		return err
+	}
 	if err := m.forSegments(m.extendSegment); err != nil {
 		return err
 	}

@@ -103,6 +103,10 @@ func (m *Member) beginTerm(number uint64) (*Term, error) {
 	if start > s.Start || end != s.End {
 		return nil, diverged("it has the offsets from %d to %d, want %d to %d", start, end, s.Start, s.End)
 	}
+	if m.lacksKept() {
+		m.yieldForKept()
+		return nil, ErrNotLeader
+	}
 	if err := t.store.Restore(m.ctx, s.forStore()); err != nil {
 		return nil, err
 	}

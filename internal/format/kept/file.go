@@ -120,6 +120,9 @@ func (f File) Check(r Row, record []byte) error {
 	return nil
 }
 
+// storedDamaged reports whether some bytes are the record of a row that [Message].Damaged has marked.
+func (r Row) storedDamaged(record []byte) bool { return uint32(xxhash.Sum64(record))+1 == r.Sum }
+
 // pair is an entry of the last two tables.
 type pair struct {
 	physical int64

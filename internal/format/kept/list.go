@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -19,6 +20,8 @@ type List struct {
 
 	places map[int64]int    // index in Files, by number
 	rows   map[int64][]Span // the rows that runs name, by the number of their file, in order
+
+	sharedSum atomic.Uint64 // 0 until it is needed
 }
 
 // Queue is what is kept of one queue.

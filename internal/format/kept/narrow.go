@@ -117,11 +117,7 @@ func (l *List) With(f File, runs map[names.Queue][]Run, live map[names.Queue]Liv
 }
 
 // Upto returns the list with another boundary.
-func (l *List) Upto(boundary int64) *List {
-	moved := *l
-	moved.Boundary = boundary
-	return &moved
-}
+func (l *List) Upto(boundary int64) *List { return NewList(boundary, l.Files, l.Queues) }
 
 // Unserved returns the list without any messages for consumers.
 func (l *List) Unserved() *List {

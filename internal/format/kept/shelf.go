@@ -17,10 +17,14 @@ import (
 type Shelf struct {
 	// Follows is set, before the first read, if another process may write the store.
 	Follows bool
+	// Doubt may be set like Follows. It receives the damage that a read meets, and returns the error of that read.
+	Doubt func(*mappedfile.CorruptError) error
 
 	fsys mappedfile.FS
 	list atomic.Pointer[List]
 	next int64 // number of the next file
+
+	received map[uint64]File // by checksum; the list may not have them yet
 
 	reading sync.RWMutex // held for writing while the list is replaced, or files are closed
 	opening sync.Mutex
@@ -41,7 +45,7 @@ func Open(fsys mappedfile.FS) (*Shelf, error) {
 
 // NewShelf is [Open] with a list that was read before.
 func NewShelf(fsys mappedfile.FS, list *List) *Shelf {
-	s := &Shelf{fsys: fsys, open: map[int64]mappedfile.File{}}
+	s := &Shelf{fsys: fsys, open: map[int64]mappedfile.File{}, received: map[uint64]File{}}
 	s.use(list)
 	return s
 }
@@ -140,7 +144,7 @@ func (s *Shelf) read(f func(*session) error) error {
 		used, err := r.List, f(r)
 		r.end()
 		if !s.Follows || !errors.Is(err, mappedfile.ErrCorrupt) {
-			return err
+			return s.doubt(err)
 		}
 		newer, unreadable := ReadList(s.fsys)
 		if unreadable != nil || newer.Sum() == used.Sum() {

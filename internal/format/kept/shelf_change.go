@@ -67,6 +67,7 @@ func (s *Shelf) Commit(l *List) error {
 
 // Tidy deletes the files that the stored list does not have, and that list too if it is empty. It returns them, even after an error.
 func (s *Shelf) Tidy() (deleted []fs.FileInfo, _ error) {
+	clear(s.received)
 	entries, err := s.fsys.ReadDir(layout.CommitLog)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !hasAny(entries) {
 		return nil, nil

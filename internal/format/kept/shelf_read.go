@@ -17,6 +17,7 @@ type Chunk struct {
 	From int64 // queue offset of the first one
 	Rows []Row
 
+	shelf *Shelf // or nil
 	file  File
 	bytes []byte // of the records, from that of the first row on
 }
@@ -34,14 +35,18 @@ func (c *Chunk) File() File { return c.file }
 func (c *Chunk) Record(i int) ([]byte, error) {
 	row := c.Rows[i]
 	record := c.bytes[row.Position-c.Rows[0].Position:][:row.Size]
-	return record, c.file.Check(row, record)
+	err := c.file.Check(row, record)
+	if err != nil && !row.storedDamaged(record) {
+		err = c.shelf.doubt(err)
+	}
+	return record, err
 }
 
 // Read fills a chunk with the first messages that the list names in a span of a queue, at most n. Without any, c.From is the end
 // of the span. After an error it is the message that could not be read.
 func (s *Shelf) Read(q names.Queue, within Span, n int, c *Chunk) error {
 	return s.read(func(r *session) error {
-		c.From, c.Rows = within.To, c.Rows[:0]
+		c.From, c.Rows, c.shelf = within.To, c.Rows[:0], s
 		run, ok := r.Queues[q].From(within.From)
 		if !ok || run.From >= within.To {
 			return nil
@@ -133,7 +138,7 @@ func (r *session) row(f File, number int64) (Row, error) {
 // is [mappedfile.ErrOutOfRange].
 func (s *Shelf) Find(physical int64, c *Chunk) error {
 	return s.read(func(r *session) error {
-		c.Rows = c.Rows[:0]
+		c.Rows, c.shelf = c.Rows[:0], s
 		f, ok := r.FileAt(physical)
 		if !ok {
 			return mappedfile.ErrOutOfRange

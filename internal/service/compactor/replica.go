@@ -33,17 +33,18 @@ func (s *Service) IsPartial() bool {
 // MarkWhole removes that mark.
 func (s *Service) MarkWhole() error { return safefile.Remove(s.opts.FS, partialFile) }
 
-// Partial returns a warning about the marked topics, if some are still compacted.
+// Partial returns a warning about the marked topics, if some are still compacted. A mark without topics stands for the values and the kept files.
 func (s *Service) Partial() []compactlog.Notice {
-	if !s.store.Encoder().Compacted.Any() {
-		return nil
-	}
 	text, _ := s.readFile(partialFile) // most stores have none
+	if string(text) == "\n" {
+		return []compactlog.Notice{{File: partialFile, Loss: true, Text: "the store may lack old values, timers and messages" + partialAdvice}}
+	}
 	topics := slices.DeleteFunc(strings.Fields(string(text)), func(topic string) bool { return !s.Has(topic) })
 	if len(topics) == 0 {
 		return nil
 	}
-	return []compactlog.Notice{{File: partialFile, Loss: true, Text: "the compacted topics " + strings.Join(topics, ", ") +
-		" may lack old keys, because this copy began after its master had deleted a part of the log; " +
-		"`follow` fetches them from a current rocketstore master; else begin again from `storectl snapshot` of the master, or delete this file to accept that"}}
+	return []compactlog.Notice{{File: partialFile, Loss: true, Text: "the compacted topics " + strings.Join(topics, ", ") + " may lack old keys" + partialAdvice}}
 }
+
+const partialAdvice = ", because this copy began after its master had deleted a part of the log; " +
+	"`follow` fetches them from a current rocketstore master; else begin again from `storectl snapshot` of the master, or delete this file to accept that"

@@ -70,8 +70,22 @@ func (k *Service) Restore() error {
 	if !stale {
 		return nil
 	}
+	return k.Reload()
+}
+
+// Reload reads the catalog again, and finds the floors again.
+func (k *Service) Reload() error {
 	_, err := k.reload()
 	return err
+}
+
+// Misses reports whether some records were neither in the files nor in the log when those were last read. The catalog is known to
+// have had n records.
+func (k *Service) Misses(n int64) bool {
+	if first, end := k.store.Reader().QueueBounds(names.CatalogTopic, 0); first < end {
+		n = first
+	}
+	return k.inFiles.Load() < n
 }
 
 // reload replaces the table. It returns how many records are neither in the files nor in the log.
@@ -85,6 +99,7 @@ func (k *Service) reload() (missed int64, err error) {
 		return 0, err
 	}
 	first, _ := k.store.Reader().QueueBounds(names.CatalogTopic, 0)
+	k.inFiles.Store(table.Last.Next)
 	if table.Last.Next > 0 {
 		missed = max(0, first-table.Last.Next)
 	}

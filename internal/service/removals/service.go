@@ -45,6 +45,7 @@ type Service struct {
 
 	// The physical offsets of the last removal of any kind and of the last deletion of a topic, or 0.
 	lastRemoval, lastDeletion atomic.Int64
+	inFiles                   atomic.Int64 // records that the files covered when they were last read
 
 	saving  sync.Mutex       // held while the files are read or written
 	cached  catalog.Position // of catalog.CacheFile

@@ -48,7 +48,11 @@ type served struct {
 // newSurvey returns nil if a demand leaves nothing to look for.
 func (r *Retainer) newSurvey(d demand, seeksDead bool) (*survey, error) {
 	s := &survey{Retainer: r, demand: d, segments: r.fullSegments(), namedTo: -1}
-	s.start, _ = r.files.Log.Bounds()
+	var end int64
+	s.start, end = r.files.Log.Bounds()
+	if end == 0 { // a late copy gets its kept files before its log, so they would all seem to be in the log
+		return nil, nil
+	}
 	s.aged = r.agedEnd(s.segments, d.age)
 	s.mayKeep = !r.Rules().NoKeptFiles && r.store.MayKeep()
 	hasKept := !r.files.Kept.List().IsEmpty()

@@ -194,6 +194,14 @@ func (p *plan) keepLive(ctx context.Context, run *expiry, d service.Deletion) (s
 
 // commit replaces the list, and deletes the files that it has lost.
 func (p *plan) commit(ctx context.Context, run *expiry, list *kept.List) error {
+	agree := func() error { return p.store.Agree(list.Boundary, list) }
+	if run.demand == nil { // the list comes from another store
+		agree = func() error { return nil }
+	} else if list.IsEmpty() { // without a list, a member cannot tell that it lacks nothing unless the group says so
+		if err := agree(); err != nil {
+			return err
+		}
+	}
 	p.list = list
 	taken := p.taken()
 	stored := p.store.CountMissed(ctx, taken)
@@ -203,7 +211,7 @@ func (p *plan) commit(ctx context.Context, run *expiry, list *kept.List) error {
 		for q, span := range taken {
 			run.Messages += p.store.Unarchived(q, span.From, span.To)
 		}
-		err = p.store.Agree(list.Boundary)
+		err = agree()
 	}
 	deleted, failure := p.files.Kept.Tidy()
 	for _, f := range deleted {
@@ -248,7 +256,7 @@ func (r *Retainer) deleteSegment(ctx context.Context, run *expiry, f mappedfile.
 		}
 	}
 	if !d.Agreed {
-		if err := r.store.Agree(d.Before); err != nil {
+		if err := r.store.Agree(d.Before, r.files.Kept.List()); err != nil {
 			return false, err
 		}
 	}

@@ -30,8 +30,8 @@ type Store interface {
 	Now() int64
 	// Leads reports whether the store decides by itself what to delete.
 	Leads() bool
-	// Agree returns nil once a broker group allows deleting the log before a physical offset.
-	Agree(before int64) error
+	// Agree returns nil once a broker group allows deleting the log before a physical offset, with a list of what remains of it.
+	Agree(before int64, list *kept.List) error
 	// Agreed returns the physical offset before which the other members may have deleted the log already, or 0.
 	Agreed() int64
 	// MayKeep reports whether all members of a broker group can read kept files.
@@ -302,16 +302,4 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 		r.ArmSizeWatch(true)
 	}
 	return run.Result, err
-}
-
-// ExpireAgreed deletes the segments before a physical offset that a broker group has agreed on.
-func (r *Retainer) ExpireAgreed(ctx context.Context, before int64) error {
-	r.Lock()
-	defer r.Unlock()
-	run := r.newRound()
-	run.agreed = before
-	if r.watchesSize() || r.Rules().refuses() {
-		run.files = 0 // a follower must keep up with its leader
-	}
-	return r.expire(ctx, run)
 }

@@ -1,4 +1,4 @@
-// Package statesync fetches what outlives the commit log from another store: the catalog, and the compaction logs.
+// Package statesync fetches what outlives the commit log from another store: the catalog, the compaction logs and the kept files.
 // Members of a broker group and live copies share it. They differ only in how they reach their sources.
 package statesync
 
@@ -21,7 +21,7 @@ import (
 type Source struct {
 	Addr string
 	// Open requests the state.
-	Open func() (io.ReadCloser, error)
+	Open func() (io.ReadWriteCloser, error)
 }
 
 // Fetch is the work of getting one kind of state.

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 )
@@ -84,5 +85,5 @@ func (g *deafGroup) Append(context.Context, *assembly.Change) error {
 	return errors.ErrUnsupported
 }
 
-func (g *deafGroup) SaveTable(config.Table) error { return errors.ErrUnsupported }
-func (g *deafGroup) Expire(int64) error           { return errors.ErrUnsupported }
+func (g *deafGroup) SaveTable(config.Table) error   { return errors.ErrUnsupported }
+func (g *deafGroup) Expire(int64, *kept.List) error { return errors.ErrUnsupported }

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -164,9 +165,9 @@ func (g *group) SaveTable(t config.Table) error {
 	return config.SaveChanges(g.world.disk, t)
 }
 
-func (g *group) Expire(int64) error         { return nil }
-func (g *group) Attach(s *peerrepair.Store) { g.files = s }
-func (g *group) RepairedUnits(int)          {}
+func (g *group) Expire(int64, *kept.List) error { return nil }
+func (g *group) Attach(s *peerrepair.Store)     { g.files = s }
+func (g *group) RepairedUnits(int)              {}
 
 func (g *group) Repair(int64) error {
 	if g.away.Load() {

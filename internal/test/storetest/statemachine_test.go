@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -30,7 +31,7 @@ type agreeingGroup struct {
 
 func (g *agreeingGroup) SaveTable(config.Table) error { return nil }
 
-func (g *agreeingGroup) Expire(int64) error {
+func (g *agreeingGroup) Expire(int64, *kept.List) error {
 	g.changes <- "expire"
 	return nil
 }
