@@ -29,6 +29,10 @@ func (e *Engine) read() error {
 	_, endHalves := rd.QueueBounds(names.HalfTopic, 0)
 	ops, queue := rd.Queue(names.OpTopic, 0), rd.Queue(names.HalfTopic, 0)
 	for at, ok := e.set.nextHalf(endHalves); ok; at, ok = e.set.nextHalf(endHalves) {
+		if next := rd.SkipGap(queue, at); next > at {
+			e.set.read(next-1, nil, false)
+			continue
+		}
 		u, err := rd.Unit(queue, at)
 		var h *halves.Half
 		describe := func(r *commitlog.Record) {
