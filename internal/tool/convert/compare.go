@@ -87,7 +87,11 @@ func (c *conversion) compareLogs(ctx context.Context) error {
 		if c.report.Moved {
 			got.PhysicalOffset, got.PreparedTransactionOffset = want.PhysicalOffset, want.PreparedTransactionOffset
 		}
-		wantBytes, gotBytes = want.AppendTo(wantBytes[:0]), encode(gotBytes, &got.Record)
+		if read.IsKept(&want) && c.origins[placeOf(&got.Record)] == placeOf(&want.Record) {
+			got.QueueOffset = want.QueueOffset
+		}
+		c.dropHiddenClaims(&want)
+		wantBytes, gotBytes = encode(wantBytes, &want.Record), encode(gotBytes, &got.Record)
 		if !ok || got.Damaged != "" || !bytes.Equal(wantBytes, gotBytes) {
 			return fmt.Errorf("record at %d: %w", want.PhysicalOffset, errDiffers)
 		}

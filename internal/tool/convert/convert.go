@@ -1,12 +1,12 @@
-// Package convert turns a store of any 4.x or 5.x broker mode into a plain store: one commit log folder, queue files and
-// JSON settings. Real RocketMQ and this module both open the result. The source is only read.
+// Package convert turns a store with kept files, or one of any 4.x or 5.x broker mode, into a plain store: one commit log folder,
+// queue files and JSON settings. Real RocketMQ and this module both open the result. The source is only read.
 //
 //	source, err := read.Open(os.DirFS("store"))
 //	...
 //	report, err := convert.Store(ctx, source, "plain", nil)
 //
-// Queue offsets never change. Physical offsets change if the log has DLedger entries or records are left out. The new log
-// then starts after the end of the old one, and a table under config keeps old message ids valid for this module.
+// Consumers see the same queue offsets. Physical offsets change if the source has kept files or DLedger entries, or records are
+// left out. The new log then starts after the end of the old one, and a table under config keeps old message ids valid for this module.
 package convert
 
 import (
@@ -17,10 +17,13 @@ import (
 	"os"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -31,6 +34,7 @@ import (
 // Options configure [Store]. The zero value, and nil, mean the defaults.
 type Options struct {
 	// Dialect is the line that will open the result, "4.9" or "5.3". Default: the line that wrote the source.
+	// A store of 3.1 keeps its line.
 	Dialect string
 	// DropUncommitted leaves out the DLedger entries after the saved committed index. That index is up to three seconds
 	// old, so acknowledged messages may be among them. Default: keep them.
@@ -39,8 +43,8 @@ type Options struct {
 	QueueSegmentSize int64
 	// DelayLevels is messageDelayLevel. It matters only for delayed messages that have no queue unit in the source.
 	DelayLevels string
-	// BrokerName is brokerName. It matters only for the jobs in kvStore, which RocketMQ delivers again only under that name.
-	// Default: as the source's topics show it, or "broker-a".
+	// BrokerName is brokerName. It matters only for the jobs in kvStore or in kept files, which RocketMQ delivers again only under
+	// that name. Default: as the source's check points or topics show it, or "broker-a".
 	BrokerName string
 }
 
@@ -74,7 +78,7 @@ func (c *conversion) run(ctx context.Context, dir string, steps ...func(context.
 	if _, err := os.Lstat(dir); err == nil {
 		return nil, fmt.Errorf("%s: %w: a conversion creates a new directory", dir, fs.ErrExist)
 	}
-	c.dir = dir + ".partial"
+	c.dir, c.origins = dir+".partial", map[place]place{}
 	deriver, release, err := c.source.Deriver(c.opts.DelayLevels, func(f finding.Finding) {
 		c.notef("%s: missing delivery times are computed with the default levels; if the broker had others, use --delay-levels", f.File)
 	})
@@ -126,21 +130,27 @@ type conversion struct {
 	keepBefore       int64          // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
 	queues           map[names.Queue]*sourceQueue
 	cluster          []byte // the last name that a record states
+	broker           string // for new check points; set by readJobs
 	jobs             *pops.State
+	offsets          config.ConsumerOffsets // of the source's groups
+	kept             *kept.List
+	keptDamage       error                        // the first
+	wasDelivered     func(*commitlog.Record) bool // of a kept delayed message
 
-	dir         string
-	target      mappedfile.FS
-	result      *read.Dir        // target, once it is written
-	tieredRoot  string           // in the result, or ""
-	deleted     derive.Deletions // by the physical offsets of the result
-	movedHalves map[int64]int64  // queue offsets of the originals, by those of their copies; see addTransactions
-	added       int64            // records after those of the source
+	dir        string
+	target     mappedfile.FS
+	result     *read.Dir        // target, once it is written
+	tieredRoot string           // in the result, or ""
+	deleted    derive.Deletions // by the physical offsets of the result
+	origins    map[place]place  // of the records that have another place in the result, by that place
+	added      int64            // records after those of the source
 	// clean tells the first opening that all records are dispatched.
 	clean ownfile.CleanStop
 }
 
 func (c *conversion) write(ctx context.Context) error {
-	return finding.RunSteps(ctx, c.readJobs, c.writeMessages, c.writeSettings, c.writeAccess, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers)
+	return finding.RunSteps(ctx, c.readJobs, c.writeMessages, c.writeSettings, c.writeAccess, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers,
+		c.writeStates)
 }
 
 // prove reads the result back, and lists how it differs from the source.

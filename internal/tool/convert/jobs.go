@@ -24,6 +24,7 @@ func (c *conversion) readJobs(ctx context.Context) (err error) {
 		c.jobs = new(pops.State)
 		c.lostf("the state of POP consumers could not be read: %v", err)
 	}
+	c.findNames()
 	return ctx.Err()
 }
 
@@ -50,15 +51,22 @@ func (c *conversion) passPopped(jobs *pops.State, offsets *config.ConsumerOffset
 	}
 }
 
+// checkPointOf returns a check point for a job whose record has a place.
+func (c *conversion) checkPointOf(gq *pops.GroupQueue, j *pops.Job, p place) revive.Record {
+	heldInOrder := j.Marked && j.Recorded
+	return revive.Record{
+		Topic: p.queue.Topic, Group: gq.Name, QueueID: p.queue.ID, StartOffset: p.at, Time: j.Since, Broker: c.broker,
+		CheckPoint: true, Offsets: []int64{p.at}, Invisible: j.Deadline - j.Since, Tries: j.Tries, Suspended: j.Tries == 0 && !j.InLine(),
+		Failed: j.Failed, LastError: j.LastError, Keyed: heldInOrder || slices.ContainsFunc(j.Points, func(p *pops.Point) bool { return p.Keyed }),
+	}
+}
+
 // checkPoints returns one check point for each job of kvStore, by deadline.
 func (c *conversion) checkPoints() (all []revive.Record) {
 	for _, gq := range c.jobs.Queues {
 		for _, j := range gq.Jobs {
 			if j.Stored && c.isPending(gq, j) {
-				all = append(all, revive.Record{
-					Topic: gq.StoredTopic(), Group: gq.Name, QueueID: gq.ID, StartOffset: j.Offset, Time: j.Since,
-					CheckPoint: true, Offsets: []int64{j.Offset}, Invisible: j.Deadline - j.Since, Tries: j.Tries, Suspended: j.Tries == 0,
-				})
+				all = append(all, c.checkPointOf(gq, j, place{names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}, j.Offset}))
 			}
 		}
 	}
@@ -75,26 +83,34 @@ func (c *conversion) addJobs(add func(*message.Message) error) error {
 	if len(points) == 0 {
 		return nil
 	}
-	cluster, broker := c.brokerNames()
 	for _, p := range points {
-		p.Broker = broker
-		pairs := pops.TimerProperties(&p, names.Queue{Topic: names.RevivePrefix + cluster})
-		properties, err := message.NewProperties(pairs[:]...)
-		if err != nil {
-			return err
-		}
-		m := message.Message{Topic: names.TimerTopic, BornTimestamp: p.Time, Body: p.AppendTo(nil), Properties: properties}
-		if err := add(&m); err != nil {
+		if err := addRevive(add, &p, c.reviveQueue()); err != nil {
 			return err
 		}
 	}
 	c.notef("open jobs moved from kvStore to check points in the log: %d. Start the broker without popConsumerKVServiceEnable. "+
-		"RocketMQ needs timerWheelEnable=true, brokerClusterName=%s and brokerName=%s for them (see --broker-name)", len(points), cluster, broker)
+		"RocketMQ needs timerWheelEnable=true, brokerClusterName=%s and brokerName=%s for them (see --broker-name)", len(points), c.cluster, c.broker)
 	return nil
 }
 
-// brokerNames returns the names that RocketMQ must find in a check point. A broker lists a topic for each, except in config/rdb.
-func (c *conversion) brokerNames() (cluster, broker string) {
+// addRevive adds a check point or an acknowledgement, which waits in the timer for a revive queue.
+func addRevive(add func(*message.Message) error, r *revive.Record, to names.Queue) error {
+	pairs := pops.TimerProperties(r, to)
+	properties, err := message.NewProperties(pairs[:]...)
+	if err != nil {
+		return err
+	}
+	return add(&message.Message{Topic: names.TimerTopic, BornTimestamp: r.Time, Body: r.AppendTo(nil), Properties: properties})
+}
+
+// reviveQueue returns the one that every broker reads.
+func (c *conversion) reviveQueue() names.Queue {
+	return names.Queue{Topic: names.RevivePrefix + string(c.cluster)}
+}
+
+// findNames sets the names that RocketMQ must find in a check point. A broker lists a topic for each, except in config/rdb.
+func (c *conversion) findNames() {
+	var cluster, broker string
 	var topics config.Topics
 	_, _ = config.Load(mappedfile.IOFS(c.source.FS), &topics) // writeSettings reports errors
 	for topic := range topics.Table.All() {
@@ -104,5 +120,8 @@ func (c *conversion) brokerNames() (cluster, broker string) {
 			broker = name
 		}
 	}
-	return cmp.Or(string(c.cluster), cluster, "DefaultCluster"), cmp.Or(c.opts.BrokerName, broker, "broker-a")
+	if p := c.jobs.Newest; p != nil { // a work queue may have been given its names
+		cluster, broker = strings.TrimPrefix(p.Place.Topic, names.RevivePrefix), cmp.Or(p.Broker, broker)
+	}
+	c.cluster, c.broker = []byte(cmp.Or(string(c.cluster), cluster, "DefaultCluster")), cmp.Or(c.opts.BrokerName, broker, "broker-a")
 }

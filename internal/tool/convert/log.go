@@ -53,7 +53,8 @@ type logWriter struct {
 	segment     *output
 	table       *output // of moved records; nil if the records keep their offsets
 	tableSize   int64
-	buf         []byte // the last record
+	reserved    map[int64]int64 // positions in the table, by the old physical offset; see reserveRow
+	buf         []byte          // the last record
 }
 
 // append writes a record of the source, and updates the physical offsets in r.
@@ -123,6 +124,23 @@ func (w *logWriter) move(r *commitlog.Record) (err error) {
 	if err = w.table.Flush(); err == nil {
 		r.PreparedTransactionOffset, err = moved.Search(w.table.file, w.tableSize, r.PreparedTransactionOffset)
 	}
+	return err
+}
+
+// reserveRow adds a row that leads nowhere, for a record that may be added later. The table must stay in the old order.
+func (w *logWriter) reserveRow(old int64) {
+	w.reserved[old] = w.tableSize
+	w.tableSize += moved.RowSize
+	_, _ = w.table.Write(moved.AppendRow(w.table.AvailableBuffer(), old, old)) // Flush returns the error
+}
+
+// fillRow leads a physical offset to the last record, if it has a reserved row.
+func (w *logWriter) fillRow(old int64) error {
+	position, ok := w.reserved[old]
+	if err := w.table.Flush(); err != nil || !ok {
+		return err
+	}
+	_, err := w.table.file.WriteAt(moved.AppendRow(nil, old, w.last), position)
 	return err
 }
 

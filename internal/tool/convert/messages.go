@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -28,7 +27,7 @@ const maxMappedQueues = 8192
 
 // writeMessages writes the log, the queues, the index and the checkpoint.
 func (c *conversion) writeMessages(ctx context.Context) (err error) {
-	log := &logWriter{fsys: c.target, segmentSize: c.sizes.CommitLog, next: c.logStart, last: -1}
+	log := &logWriter{fsys: c.target, segmentSize: c.sizes.CommitLog, next: c.logStart, last: -1, reserved: map[int64]int64{}}
 	defer func() { err = errors.Join(err, log.close()) }()
 	if c.report.Moved {
 		log.next = roundUp(c.logEnd, log.segmentSize)
@@ -89,11 +88,16 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 			return err
 		}
 		if !c.keeps(&r) {
+			if read.IsKept(&r) {
+				log.reserveRow(r.PhysicalOffset)
+			}
 			continue
 		}
+		c.dropHiddenClaims(&r)
 		foreign.Fold(&r.Record)
 		record, lastTime = r.Record, max(lastTime, r.StoreTimestamp)
 		c.deriver.Derive(&record, &derived) // before the move: stored delivery times are matched by the old offset
+		c.closeUp(&record)
 		err = log.append(&record)
 		if err == nil {
 			err = derived.Units(&record, place)
@@ -108,7 +112,7 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 	if err := c.keepExpiredQueues(queues); err != nil {
 		return err
 	}
-	if err := c.keepEnds(ctx, queues); err != nil {
+	if err := c.keepEnds(queues); err != nil {
 		return err
 	}
 	add := func(m *message.Message) (err error) {
@@ -119,6 +123,12 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 			return err
 		}
 		return keys.Apply(&record)
+	}
+	if err := c.addKept(ctx, log, add); err != nil {
+		return err
+	}
+	if err := c.parkJobs(log, add); err != nil {
+		return err
 	}
 	if err := c.addJobs(add); err != nil {
 		return err
@@ -133,6 +143,15 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 	return recovery.WriteCheckpoint(c.target, done, fileMode)
 }
 
+// nextPlace returns the place that appendMessage will give a message. A queue whose files have expired continues at its saved end.
+func (c *conversion) nextPlace(m *message.Message) place {
+	at := c.queueEnd(m.Topic, m.QueueID)
+	if at == 0 {
+		at = c.source.Ends().Next(m.Topic, m.QueueID)
+	}
+	return place{names.Queue{Topic: m.Topic, ID: m.QueueID}, at}
+}
+
 // appendMessage writes a record that the source lacks. It gets the store time, the host and the kind of checksum of the one before.
 func (c *conversion) appendMessage(log *logWriter, m *message.Message) (commitlog.Record, error) {
 	last, _ := commitlog.Decode(log.buf) // an empty log gives zeros
@@ -145,7 +164,7 @@ func (c *conversion) appendMessage(log *logWriter, m *message.Message) (commitlo
 	if err = cmp.Or(err, invalid); err != nil {
 		return r, err
 	}
-	r.QueueOffset, r.StoreTimestamp = c.queueEnd(m.Topic, m.QueueID), cmp.Or(last.StoreTimestamp, m.BornTimestamp)
+	r.QueueOffset, r.StoreTimestamp = c.nextPlace(m).at, cmp.Or(last.StoreTimestamp, m.BornTimestamp)
 	c.added++
 	err = log.appendNew(&r)
 	return r, err
@@ -157,7 +176,11 @@ func (c *conversion) appendUnit(queues *consumequeue.Table, p derive.Placement, 
 	if source.batch {
 		return nil
 	}
-	if p.Unit.PhysicalOffset < source.deletedBefore {
+	hidden := c.isHidden(p)
+	if hidden && p.QueueOffset == source.end-1 { // its old unit would contradict the moved record
+		source.last = consumequeue.Filler()
+	}
+	if hidden || p.Unit.PhysicalOffset < source.deletedBefore {
 		c.deleted.AddQueue(names.Queue{Topic: string(p.Topic), ID: p.QueueID}, r.PhysicalOffset, r.StoreTimestamp)
 		return nil
 	}
@@ -217,13 +240,8 @@ func (c *conversion) keepExpiredQueues(queues *consumequeue.Table) error {
 }
 
 // keepEnds appends fillers to the queues whose last messages are lost, where their offsets must not be used again.
-func (c *conversion) keepEnds(ctx context.Context, queues *consumequeue.Table) error {
-	var offsets config.ConsumerOffsets
-	_, _ = config.Load(mappedfile.IOFS(c.source.FS), &offsets) // writeSettings reports errors
-	if err := c.source.ApplyBatchOffsets(ctx, &offsets); err != nil {
-		return err
-	}
-	c.deriver.ReadTo = derive.ReadOffsets(&offsets)
+func (c *conversion) keepEnds(queues *consumequeue.Table) error {
+	c.deriver.ReadTo = derive.ReadOffsets(&c.offsets)
 	for id, source := range c.queues {
 		if source.batch || source.end <= source.newEnd || source.deletedBefore > 0 || source.last.PhysicalOffset >= c.keepBefore {
 			continue

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -18,6 +19,16 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
+// place is where a record is queued.
+type place struct {
+	queue names.Queue
+	at    int64
+}
+
+func placeOf(r *commitlog.Record) place {
+	return place{names.Queue{Topic: string(r.Topic), ID: r.QueueID}, r.QueueOffset}
+}
+
 // side is the source or the result, for a comparison of their pending messages.
 type side struct {
 	dir     *read.Dir
@@ -25,7 +36,14 @@ type side struct {
 	jobs    *pops.State
 	before  int64                 // the records from this physical offset on do not count
 	ends    map[names.Queue]int64 // queue offsets after the last units
+	origins map[place]place       // nil for the source
 	pending ledger
+}
+
+// addOne adds a message under its place in the source.
+func (s *side) addOne(group, topic, kind string, p place) {
+	p = cmp.Or(s.origins[p], p)
+	s.pending.add(account{group, topic, kind, p.queue}, p.at, p.at+1)
 }
 
 // comparePending lists, for each group and topic, the messages that only one of the two stores would deliver.
@@ -72,7 +90,7 @@ func (c *conversion) pendingInSource(ctx context.Context) (*side, error) {
 }
 
 func (c *conversion) pendingInResult(ctx context.Context) (_ *side, err error) {
-	s := &side{dir: c.result, before: math.MaxInt64, ends: map[names.Queue]int64{}}
+	s := &side{dir: c.result, before: math.MaxInt64, origins: c.origins, ends: map[names.Queue]int64{}}
 	if s.jobs, err = timers.Jobs(ctx, s.dir, pops.InQueues); err != nil {
 		return nil, err
 	}
@@ -96,7 +114,7 @@ func (c *conversion) readPending(ctx context.Context, s *side) error {
 		queue := names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}
 		for at, j := range gq.Jobs {
 			if c.isPending(gq, j) {
-				s.pending.add(account{gq.Name, gq.Topic, fmt.Sprintf("open jobs (tries: %d)", j.Tries), queue}, at, at+1)
+				s.addOne(gq.Name, gq.Topic, fmt.Sprintf("open jobs (tries: %d)", j.Tries), place{queue, at})
 			}
 		}
 	}
@@ -144,8 +162,7 @@ func (c *conversion) addWaiting(ctx context.Context, s *side) error {
 		if err != nil {
 			return err
 		}
-		queue, at := c.placeInSource(&it.Record.Record)
-		s.pending.add(account{it.Group, it.Topic, kinds[it.Kind], queue}, at, at+1)
+		s.addOne(it.Group, it.Topic, kinds[it.Kind], placeOf(&it.Record.Record))
 	}
 	return nil
 }

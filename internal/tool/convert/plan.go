@@ -10,10 +10,12 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -30,6 +32,7 @@ type sourceQueue struct {
 	batch      bool
 	// Records before this physical offset get no unit, because their topic was deleted.
 	deletedBefore int64
+	nextKept      int64 // queue offset in the result of the next kept record that closes up
 
 	newEnd     int64 // queue offset after the last unit in the result
 	ownEnd     int64 // newEnd without the claims at the end
@@ -47,15 +50,11 @@ func (c *conversion) queue(topic []byte, id int32) *sourceQueue {
 
 // plan reads the source and decides what the result will hold. It writes nothing.
 func (c *conversion) plan(ctx context.Context) (err error) {
-	if c.deriver.Dialect.Name == dialect.V31().Name {
-		return errors.New("a 3.1 store is already plain; use storectl export and import to move its messages to a later line")
+	if c.kept, err = c.source.Kept(); err != nil {
+		return keptError(err)
 	}
-	name := cmp.Or(c.opts.Dialect, c.deriver.Dialect.Name)
-	if c.rules, err = dialect.Parse(name); err != nil || c.rules.Name == dialect.V31().Name {
-		return fmt.Errorf("dialect %q: want 4.9 or 5.3", name)
-	}
-	if name == c.deriver.Dialect.Name {
-		c.rules = c.deriver.Dialect // with the additions of 5.5
+	if c.rules, err = c.chooseDialect(); err != nil {
+		return err
 	}
 	c.report.Dialect = c.rules.Name
 	if c.layout, err = c.source.Layout(); err != nil {
@@ -73,8 +72,12 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 	if err := c.planUncommitted(); err != nil {
 		return err
 	}
+	_, _ = config.Load(c.source.Mapped(), &c.offsets) // writeSettings reports errors
+	if err := c.source.ApplyBatchOffsets(ctx, &c.offsets); err != nil {
+		return err
+	}
 	dispatched := c.surveyQueues(ctx)
-	if err := c.surveyLog(ctx); err != nil {
+	if err := finding.RunSteps(ctx, c.planKept, c.surveyLog); err != nil {
 		return err
 	}
 	c.findDeletedQueues(dispatched)
@@ -88,6 +91,25 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 		c.notef("physical offsets have changed: rocketstore still finds old offset message ids, a real broker does not")
 	}
 	return nil
+}
+
+// chooseDialect returns the rules of the result.
+func (c *conversion) chooseDialect() (*dialect.Dialect, error) {
+	own, v31 := c.deriver.Dialect, dialect.V31().Name
+	name := cmp.Or(c.opts.Dialect, own.Name)
+	switch {
+	case own.Name == v31 && !c.source.Exists(layout.KeptList):
+		return nil, errors.New("a 3.1 store is already plain; use storectl export and import to move its messages to a later line")
+	case name == own.Name:
+		return own, nil // with the additions of 5.5
+	case own.Name == v31:
+		return nil, fmt.Errorf("dialect %q: a 3.1 store keeps its line; use storectl export and import to move its messages to a later one", name)
+	}
+	rules, err := dialect.Parse(name)
+	if err != nil || rules.Name == v31 {
+		return nil, fmt.Errorf("dialect %q: want 4.9 or 5.3", name)
+	}
+	return rules, nil
 }
 
 // readMarker loads the source's marker. It has the sizes of files that are missing or cut short.
@@ -152,20 +174,20 @@ func (c *conversion) surveyQueues(ctx context.Context) (dispatched int64) {
 	return dispatched
 }
 
-// keeps reports whether a record goes into the result.
+// keeps reports whether a record goes into the result in its order.
 func (c *conversion) keeps(r *read.LogRecord) bool {
 	targetReadsIt := r.Magic != commitlog.MagicV2 || c.targetIs5()
-	return r.Damaged == "" && r.PhysicalOffset < c.keepBefore && targetReadsIt
+	return r.Damaged == "" && r.PhysicalOffset < c.keepBefore && targetReadsIt && !c.leavesPlace(r)
 }
 
 // surveyLog lists the records that cannot be kept, and finds out whether the others can stay at their offsets.
 func (c *conversion) surveyLog(ctx context.Context) error {
 	next := c.logStart
-	c.report.Moved = c.logStart%c.sizes.CommitLog != 0
+	c.report.Moved = c.logStart%c.sizes.CommitLog != 0 || !c.kept.IsEmpty()
 	batches, isDeleted := c.source.BatchFinder(), c.source.Deleted(c.reportLogFinding).Has
 	defer batches.Close()
 	for r, err := range c.source.Log(ctx, read.LogRange{}, c.reportLogFinding) {
-		if err != nil {
+		if err = cmp.Or(c.keptDamage, err); err != nil {
 			return err
 		}
 		if b, err := batches.Of(&r); err != nil {
@@ -175,7 +197,7 @@ func (c *conversion) surveyLog(ctx context.Context) error {
 			c.notef("the %v is left out, as opening the source would cut it", b)
 		}
 		if !c.keeps(&r) {
-			if r.Damaged == "" && r.PhysicalOffset < c.keepBefore {
+			if r.Damaged == "" && r.PhysicalOffset < c.keepBefore && !c.leavesPlace(&r) {
 				c.lostf("the messages of topic %s: 4.9 cannot read records of version 2", r.Topic)
 			}
 			continue
@@ -195,13 +217,15 @@ func (c *conversion) surveyLog(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return c.keptDamage
 }
 
 func roundUp(n, size int64) int64 { return (n + size - 1) / size * size }
 
 func (c *conversion) reportLogFinding(f finding.Finding) {
 	switch {
+	case f.Kind == finding.BadKeptFile:
+		c.keptDamage = cmp.Or(c.keptDamage, keptError(fmt.Errorf("%s: offset %d: %s", f.File, f.Offset, f.Text)))
 	case f.Kind == finding.Gap:
 		c.lostf("%s; if the log has more directories, name them all with --commitlog", f.Text)
 	case f.Kind == finding.ForeignFile:
@@ -215,6 +239,9 @@ func (c *conversion) surveyUnit(p derive.Placement) error {
 	q := c.queue(p.Topic, p.QueueID)
 	if p.QueueOffset == 0 && p.Unit.PhysicalOffset == q.head && names.IsLight(string(p.Topic)) { // RocketMQ has deleted any earlier units
 		q.deletedBefore = q.lastRecord
+	}
+	if p.Unit.PhysicalOffset < c.logStart && closesUp(string(p.Topic)) {
+		q.nextKept--
 	}
 	q.lastRecord = p.Unit.End()
 	return nil

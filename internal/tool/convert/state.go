@@ -86,7 +86,7 @@ func (c *conversion) shouldCopy(name string) bool {
 	}
 	switch name {
 	case layout.CommitLog, layout.Queues, layout.Extensions, layout.Index, layout.Config, layout.Checkpoint, c.layout.DLedger,
-		layout.QueueDatabase, layout.PopDatabase, layout.MessageDatabase:
+		layout.QueueDatabase, layout.PopDatabase, layout.MessageDatabase, layout.Transactions:
 		// Other steps write what these hold.
 	case layout.Abort, layout.AbortBackup, layout.LostAndFound, layout.OwnLostAndFound:
 	case timerlog.WheelFile, timerlog.Dir:

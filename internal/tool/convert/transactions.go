@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // addTransactions moves the transactions of transRocksDBEnable to the half topic, as a store does.
 func (c *conversion) addTransactions(foreign *halves.Foreign, add func(*message.Message) error) error {
-	c.movedHalves = map[int64]int64{}
+	moved := 0
 	for _, h := range foreign.Unended() {
 		r, ok, err := c.source.RecordAt(h.PhysicalOffset, finding.Ignore)
 		if !ok {
@@ -21,7 +19,8 @@ func (c *conversion) addTransactions(foreign *halves.Foreign, add func(*message.
 		}
 		copied, op, err := halves.Move(&r.Record)
 		if err == nil && !h.Settled {
-			c.movedHalves[c.queueEnd(names.HalfTopic, 0)] = h.Number
+			c.origins[c.nextPlace(copied)] = placeOf(&r.Record)
+			moved++
 			err = add(copied)
 		}
 		if err == nil {
@@ -31,16 +30,8 @@ func (c *conversion) addTransactions(foreign *halves.Foreign, add func(*message.
 			return fmt.Errorf("the half message at %d: %w", h.PhysicalOffset, err)
 		}
 	}
-	if n := len(c.movedHalves); n > 0 {
-		c.notef("open transactions moved from rocksdbstore to the half topic: %d", n)
+	if moved > 0 {
+		c.notef("open transactions moved from rocksdbstore to the half topic: %d", moved)
 	}
 	return nil
-}
-
-// placeInSource returns the queue and the offset of a record, or those of its original if addTransactions has made it.
-func (c *conversion) placeInSource(r *commitlog.Record) (names.Queue, int64) {
-	if at, moved := c.movedHalves[r.QueueOffset]; moved && halves.Is(r) {
-		return names.Queue{Topic: names.RocksDBHalfTopic}, at
-	}
-	return names.Queue{Topic: string(r.Topic), ID: r.QueueID}, r.QueueOffset
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
-const convertHelp = `Convert a store with a DLedger log, RocksDB or several log directories into a plain store in the new directory NEW.
-Messages, queue offsets, group progress, topics, delayed messages and open jobs are kept. DIR is only read.
-Stop its broker first. Compacted topics are kept too, and tiered storage is copied into NEW.
+const convertHelp = `Convert a store with kept files, a DLedger log, RocksDB or several log directories into a plain store in the new
+directory NEW. Messages, queue offsets, group progress, topics, delayed messages, timers and open jobs stay. DIR is only
+read. Stop its broker first. Compacted topics stay too, and tiered storage is copied into NEW.
 
 The result is compared with the source: each record, and what each group is still owed. Differences and unknown files
 are listed as lost, and the exit status is then 1.
@@ -24,8 +24,9 @@ are listed as lost, and the exit status is then 1.
 A killed DLedger member has entries after its saved committed index. That index is up to three seconds old, so producers
 may have been told that these messages are stored. They are kept by default, at the risk of duplicates.
 
-The records of a DLedger log get new physical offsets. storectl and our broker still find the old offset message ids.
-A real broker finds such messages only by key, unique key or queue offset.`
+With kept files or a DLedger log, all records get new physical offsets. storectl and our broker still find the old offset
+message ids. A real broker finds such messages only by key, unique key or queue offset. A damaged or missing kept file
+stops the conversion.`
 
 func convertVerb(a *cli.App) *cobra.Command {
 	var r stores.Reading
@@ -33,7 +34,7 @@ func convertVerb(a *cli.App) *cobra.Command {
 	var to, uncommitted string
 	cmd := &cobra.Command{
 		Use:   "convert DIR --to NEW",
-		Short: "Convert a DLedger, RocksDB or multi-directory store into a plain one",
+		Short: "Convert kept files, DLedger, RocksDB or several log directories into a plain store",
 		Long:  convertHelp,
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,7 +65,7 @@ func convertVerb(a *cli.App) *cobra.Command {
 	f.StringVar(&uncommitted, "uncommitted", "keep", "what to do with uncommitted DLedger entries: keep or drop")
 	f.Int64Var(&o.QueueSegmentSize, "queue-segment-size", 0, "bytes of a new queue file (default: as in the source, or 6000000)")
 	f.StringVar(&o.DelayLevels, "delay-levels", "", "the broker's messageDelayLevel, for delayed messages without a queue unit")
-	f.StringVar(&o.BrokerName, "broker-name", "", "the broker's brokerName, for jobs in kvStore (default: as its topics show, or broker-a)")
+	f.StringVar(&o.BrokerName, "broker-name", "", "the broker's brokerName, for the jobs that move (default: as the store shows it, or broker-a)")
 	_ = cmd.MarkFlagRequired("to")
 	return cmd
 }
