@@ -266,6 +266,10 @@ func otherProofs() [][2]string {
 		{"The real broker opens our store after retention.", "TestExpiredStoreGoesToTheRealOne"},
 		{"Real brokers and clients, including 5.5.0, work with our name servers.", "TestRealBrokersAndClientsUseOurNameServers"},
 		{"The real 4.9.7 and 5.3.3 brokers serve converted stores.", "TestRealBrokersServeConvertedStores"},
+		{
+			"The real 3.1.4, 4.9.7 and 5.5.0 brokers serve a store that was converted from kept files. On 5.5.0, its timers and open jobs arrive once.",
+			"TestRealBrokersServeAStoreConvertedFromKeptFiles",
+		},
 		{"mqadmin 4.9.7 works with our name server.", "TestMqadminWorksWithOurNameServer"},
 	}
 }

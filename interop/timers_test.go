@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
@@ -130,16 +129,11 @@ func (s *shifts) leaveTimers(n string, after time.Duration) []string {
 		s.set("waiting"+n, after)
 		return []string{"rolled" + n, "pause" + n, "waiting" + n}
 	}
-	store := s.ours.Store()
-	_, end := store.Bounds()
-	s.fill("Filler", 80)
-	gone, err := store.Expire(s.t.Context(), rocketstore.ExpireOptions{MaxBytes: 2 * pairSegment})
-	require.NoError(s.t, err)
-	require.Greater(s.t, gone.LogStart, end)
+	s.fill("Filler", 80) // the timers lie in several segments
 	s.recall(s.set("recalled"+n, after))
 	_, offset, err := message.ParseOffsetID(s.set("canceled"+n, after).Get("msgId"))
 	require.NoError(s.t, err)
-	require.NoError(s.t, store.CancelTimer(s.t.Context(), offset))
+	require.NoError(s.t, s.ours.Store().CancelTimer(s.t.Context(), offset))
 	s.set("waiting"+n, after)
 	return []string{"rolled" + n, "waiting" + n}
 }

@@ -23,7 +23,7 @@ import (
 const (
 	invisible   = 20 * time.Second
 	surplusTime = 20 * time.Second // a surplus retry may wait for the end of a poll
-	movedJobs   = 40               // more than one check point holds
+	olderJobs   = 40               // more than one check point holds
 )
 
 func TestARealPopConsumerGetsWhatOurWorkQueueLeft(t *testing.T) {
@@ -33,7 +33,7 @@ func TestARealPopConsumerGetsWhatOurWorkQueueLeft(t *testing.T) {
 			var open, keyed []string
 			if strings.HasSuffix(name, "library") {
 				s.withoutBroker(kill, func(store *rocketstore.Store) {
-					keyed = leaveOrderedJobs(t, store, workqueue.Options{OrderByKey: true})
+					keyed = leaveOrderedJobs(t, store, workqueue.Options{OrderByKey: true}, false)
 					open = leaveJobs(t, store, "broker-a")
 				})
 			} else {
@@ -56,29 +56,36 @@ func TestARealPopConsumerGetsWhatOurWorkQueueLeft(t *testing.T) {
 }
 
 func TestARealPopConsumerGetsWhatOurOrderedQueueLeft(t *testing.T) {
-	for _, name := range []string{"clean", "kill"} {
+	for _, name := range []string{"clean", "kill", "kept", "kept_by_key"} {
 		inShifts(t, wireLines()[2], name, func(t *testing.T, s *shifts) {
 			var open []string
-			s.withoutBroker(name == "kill", func(store *rocketstore.Store) { open = leaveOrderedJobs(t, store, workqueue.Options{Ordered: true}) })
+			kept, byKey := strings.HasPrefix(name, "kept"), name == "kept_by_key"
+			s.withoutBroker(name == "kill", func(store *rocketstore.Store) {
+				open = leaveOrderedJobs(t, store, workqueue.Options{Ordered: !byKey, OrderByKey: byKey}, kept)
+			})
+			if kept {
+				s.convert()
+			}
 			s.beginReal(map[string]string{"defaultMessageRequestMode": "POP"})
 			s.requireSeen(s.startPopping("Hooks", "sender"), open, name == "kill", surplusTime)
 		})
 	}
 }
 
-func TestRealOrderlyConsumersGetOnlyTheOrderedJobsThatHaveNotMoved(t *testing.T) {
+func TestRealOrderlyConsumersGetAllOrderedJobsButTheOneThatWasKeptAlone(t *testing.T) {
 	for name, consume := range map[string]func(*shifts) []string{"pull": (*shifts).pullInOrder, "pop": (*shifts).popInOrder} {
 		inShifts(t, wireLines()[2], name, func(t *testing.T, s *shifts) {
-			s.withoutBroker(false, func(store *rocketstore.Store) { leaveOrderedJobs(t, store, workqueue.Options{Ordered: true}) })
+			s.withoutBroker(false, func(store *rocketstore.Store) { leaveOrderedJobs(t, store, workqueue.Options{Ordered: true}, true) })
+			s.convert()
 			s.beginReal(map[string]string{"defaultMessageRequestMode": "POP"})
 			eventually(t, answerTime, s.master, "the retry copies", func() bool {
 				resp, err := s.request(pairMaster, remoting.GetMaxOffset, "topic=%RETRY%sender_Hooks queueId=0", nil)
-				return err == nil && resp.Fields.Get("offset") == strconv.Itoa(movedJobs+1)
+				return err == nil && resp.Fields.Get("offset") == "2"
 			})
 			got := consume(s)
 			slices.SortStableFunc(got, func(a, b string) int { return strings.Compare(a[:1], b[:1]) })
-			require.Equal(t, slices.Concat(series("a", movedJobs, 2*movedJobs), series("b", 1, 4), series("c", 1, 2)), got)
-			s.requireSeen(s.startPopping("Hooks", "sender"), append(series("a", 0, movedJobs), "c0"), false, surplusTime)
+			require.Equal(t, slices.Concat(series("a", 1, 2*olderJobs), series("b", 1, 4), series("c", 1, 2)), got)
+			s.requireSeen(s.startPopping("Hooks", "sender"), []string{"a0", "c0"}, false, surplusTime)
 		})
 	}
 }
@@ -88,7 +95,7 @@ func (s *shifts) pullInOrder() (bodies []string) {
 	s.awaitRoute("Hooks")
 	client := s.line.startJava(s.t, s.t.TempDir(), true, "rocketstore.interop.BrokerDriver")
 	client.do(s.t, "push orderly "+s.namesrv+" sender Hooks * orderly first")
-	eventually(s.t, answerTime, client, "jobs", func() bool { return len(client.do(s.t, "seen orderly")) > movedJobs })
+	eventually(s.t, answerTime, client, "jobs", func() bool { return len(client.do(s.t, "seen orderly")) > olderJobs })
 	time.Sleep(surplusTime)
 	for _, row := range client.do(s.t, "seen orderly") {
 		words := strings.Fields(row)
@@ -181,9 +188,9 @@ func series(key string, from, to int) (bodies []string) {
 	return bodies
 }
 
-// leaveOrderedJobs leaves three keys of the topic Hooks, and returns the bodies of their unfinished jobs. Key a is blocked, and retention
-// has moved its older half. Key b is blocked too. Key c has an unread message and a redriven letter.
-func leaveOrderedJobs(t *testing.T, store *rocketstore.Store, o workqueue.Options) (open []string) {
+// leaveOrderedJobs leaves three keys of the topic Hooks, and returns the bodies of their unfinished jobs. Key a is blocked, and with kept
+// its older half is in a kept file. Key b is blocked too. Key c has an unread message and a redriven letter.
+func leaveOrderedJobs(t *testing.T, store *rocketstore.Store, o workqueue.Options, kept bool) (open []string) {
 	ctx := t.Context()
 	o.Invisible, o.BrokerName = invisible, "broker-a"
 	q, err := workqueue.Open(store, "Hooks", "sender", &o)
@@ -207,25 +214,20 @@ func leaveOrderedJobs(t *testing.T, store *rocketstore.Store, o workqueue.Option
 		return jobs[0]
 	}
 	require.NoError(t, take("a0").Retry(ctx, invisible))
-	put(series("a", 1, movedJobs)...)
+	put(series("a", 1, olderJobs)...)
 	require.NoError(t, take("b0").Ack(ctx))
-	_, end := store.Bounds()
-	for range 3 {
-		_, err := store.Put(ctx, &message.Message{Topic: "Filler", Body: make([]byte, pairSegment/2)})
-		require.NoError(t, err)
+	if kept {
+		expireAll(t, store)
 	}
-	done, err := store.Expire(ctx, rocketstore.ExpireOptions{MaxBytes: 1})
-	require.NoError(t, err)
-	require.Greater(t, done.LogStart, end)
 
-	put(series("a", movedJobs, 2*movedJobs)...)
+	put(series("a", olderJobs, 2*olderJobs)...)
 	require.NoError(t, take("b1").Retry(ctx, invisible))
 	put("b2", "b3")
 	require.NoError(t, take("c0").Reject(ctx))
 	put("c1")
 	_, err = store.ConsumerGroup("sender").Redrive(ctx, "Hooks")
 	require.NoError(t, err)
-	return slices.Concat(series("a", 0, 2*movedJobs), series("b", 1, 4), series("c", 0, 2))
+	return slices.Concat(series("a", 0, 2*olderJobs), series("b", 1, 4), series("c", 0, 2))
 }
 
 // leaveJobs brings jobs into every state, and returns the bodies of those that RocketMQ must deliver.
