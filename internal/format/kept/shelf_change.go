@@ -50,7 +50,8 @@ const syncEvery = 1 << 20 // bytes
 
 func (w *syncingWriter) Write(b []byte) (int, error) {
 	n, err := w.file.WriteAt(b, w.written)
-	if w.written += int64(n); err == nil && w.written-w.synced >= syncEvery {
+	w.written += int64(n)
+	if err == nil && w.written-w.synced >= syncEvery {
 		w.synced, err = w.written, w.file.Sync()
 	}
 	return n, err

@@ -117,7 +117,8 @@ func (s *Shelf) Seek(q names.Queue, physical int64) (at int64, _ error) {
 		}
 		runs := r.Queues[q].Runs
 		i := sort.Search(len(runs), func(i int) bool { return isLater(runs[i], runs[i].To-runs[i].From-1) })
-		if at = math.MaxInt64; i < len(runs) {
+		at = math.MaxInt64
+		if i < len(runs) {
 			run := runs[i]
 			at = run.From + int64(sort.Search(int(run.To-run.From), func(n int) bool { return isLater(run, int64(n)) }))
 		}

@@ -21,7 +21,8 @@ type obstacle struct {
 func (r *Retainer) recordBlocked(run *expiry, err error) {
 	start, _ := r.files.Log.Bounds()
 	var groups []string
-	if end := start + r.files.Log.SegmentSize(); run.keptForGroup {
+	if run.keptForGroup {
+		end := start + r.files.Log.SegmentSize()
 		groups = slices.Compact(slices.Sorted(slices.Values(append(r.store.Laggards(end), r.store.Workers(start, end)...))))
 		run.caughtUp = len(groups) == 0
 	}

@@ -173,7 +173,8 @@ func (p *plan) chooseBoundary() {
 			best = i
 			break
 		}
-		if p.frees += f.Length; p.mayKeep {
+		p.frees += f.Length
+		if p.mayKeep {
 			p.frees -= p.weights[i]
 		}
 	}

@@ -49,7 +49,8 @@ func (p *plan) weigh(segments []mappedfile.SegmentInfo) ([]int64, error) {
 				continue
 			}
 			weights[i] += n * kept.Overhead
-			if bytes := n * min(max(0, int64(u.Size)), p.files.Log.SegmentSize()); !names.IsLight(name.Topic) {
+			bytes := n * min(max(0, int64(u.Size)), p.files.Log.SegmentSize())
+			if !names.IsLight(name.Topic) {
 				own[i] += bytes
 			} else if !seen[u.PhysicalOffset] {
 				light[i], seen[u.PhysicalOffset] = light[i]+bytes, true
