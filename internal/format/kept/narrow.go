@@ -2,8 +2,6 @@ package kept
 
 import (
 	"cmp"
-	"maps"
-	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -118,12 +116,3 @@ func (l *List) With(f File, runs map[names.Queue][]Run, live map[names.Queue]Liv
 
 // Upto returns the list with another boundary.
 func (l *List) Upto(boundary int64) *List { return NewList(boundary, l.Files, l.Queues) }
-
-// Unserved returns the list without any messages for consumers.
-func (l *List) Unserved() *List {
-	queues := maps.Clone(l.Queues)
-	for name, q := range queues {
-		queues[name] = Queue{First: math.MaxInt64, Runs: q.Runs}
-	}
-	return NewList(l.Boundary, l.Files, queues)
-}

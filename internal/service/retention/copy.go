@@ -22,10 +22,11 @@ import (
 // copier reads the live records of one step.
 type copier struct {
 	*plan
-	from, to int64 // the physical offsets of its segments
-	strays   *service.Strays
-	message  kept.Message
-	chunk    kept.Chunk
+	from, to  int64 // the physical offsets of its segments
+	onlyNotes bool  // it leaves the other records of the log out
+	strays    *service.Strays
+	message   kept.Message
+	chunk     kept.Chunk
 }
 
 func (p *plan) newCopier(to int64) *copier {
@@ -36,11 +37,11 @@ func (p *plan) newCopier(to int64) *copier {
 // errEnough ends a walk.
 var errEnough = errors.New("enough")
 
-// oldest returns the physical offset of the first live record of the step, or math.MaxInt64.
+// oldest returns the physical offset of the first live record of the step that is no note, or math.MaxInt64.
 func (c *copier) oldest() (int64, error) {
 	oldest := int64(math.MaxInt64)
 	for name := range c.queues {
-		if c.isNotes(name) && (c.list.IsEmpty() || !c.mayKeep) {
+		if c.isNotes(name) {
 			continue
 		}
 		err := c.eachInLog(name, func(m *kept.Message) error {
@@ -52,6 +53,27 @@ func (c *copier) oldest() (int64, error) {
 		}
 	}
 	return oldest, nil
+}
+
+// hasNotes reports whether the step has notes that kept records may need. Those are copied even if new kept files are forbidden,
+// or finished work would return.
+func (c *copier) hasNotes() bool {
+	if c.live.Notes == nil || c.list.IsEmpty() {
+		return false
+	}
+	return c.eachInLog(reader.NameOf(c.live.Notes), func(*kept.Message) error { return errEnough }) != nil // write reports a failure
+}
+
+// writeAfterLast is write for a step. It takes the last kept file along if that is small, and the disk has room.
+func (c *copier) writeAfterLast(ctx context.Context) (*kept.List, error) {
+	files := c.list.Files
+	if n := len(files); n > 0 && c.isSmall(files[n-1]) && !c.isFull() {
+		list, err := c.write(ctx, files[n-1:])
+		if !c.unreadable[files[n-1].Sum] {
+			return list, err
+		}
+	}
+	return c.write(ctx, nil)
 }
 
 // write makes one file of the step's live records and of those in some kept files. It returns the list with that file.
@@ -118,7 +140,7 @@ func (c *copier) describe(name names.Queue, at int64, u consumequeue.Unit, raw [
 // eachInLog visits the live messages of a queue in the step's segments.
 func (c *copier) eachInLog(name names.Queue, visit func(*kept.Message) error) error {
 	q, spans := c.byName[name], c.queues[name].Spans
-	if c.from >= c.to || len(spans) == 0 {
+	if c.from >= c.to || len(spans) == 0 || c.onlyNotes && !c.isNotes(name) {
 		return nil
 	}
 	first, err := c.firstInLog(q, spans[0].From)

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -18,19 +17,6 @@ type demand struct {
 }
 
 func noDemand() demand { return demand{} }
-
-// urgency returns why a segment should go, if it has the age or not.
-func (d demand) urgency(isOld bool) service.Urgency {
-	switch {
-	case d.force && (isOld || d.excess > 0):
-		return service.Forced
-	case d.excess > 0:
-		return service.TooBig
-	case isOld:
-		return service.Aged
-	}
-	return service.Dead
-}
 
 // byRules returns the demand of a round.
 func (r *Retainer) byRules() demand {
@@ -84,6 +70,10 @@ func (r *Retainer) fullSegments() []mappedfile.SegmentInfo {
 	upTo := r.engine.Dispatch.Offset.Load()
 	if r.engine.Dispatch.TornAfter(upTo) {
 		upTo-- // a restart cuts what follows, and must not leave the log empty
+	}
+	visibility := r.engine.Dispatch.Visibility
+	if horizon := visibility.Horizon(); visibility.Hides(horizon, horizon) { // nobody can name the records of that batch yet
+		upTo = min(upTo, horizon)
 	}
 	files := r.segments()
 	return slices.DeleteFunc(files[:max(0, len(files)-1)], func(f mappedfile.SegmentInfo) bool { return r.endOf(f) > upTo })

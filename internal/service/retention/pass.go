@@ -19,8 +19,17 @@ import (
 // This file carries a plan out.
 
 // deletion describes a pass to the holders.
-func (s *survey) deletion(run *expiry, before int64) service.Deletion {
-	return service.Deletion{Before: before, MaxAge: run.maxAge, Urgency: s.urgency(s.aged > 0 && before <= max(s.aged, s.start)), Tight: s.isFull()}
+func (p *plan) deletion(run *expiry, before int64) service.Deletion {
+	d := service.Deletion{Before: before, MaxAge: run.maxAge, Urgency: service.Dead, Tight: p.isFull()}
+	switch {
+	case p.force && before <= max(p.cutoff, p.aged):
+		d.Urgency = service.Forced
+	case p.excess > 0:
+		d.Urgency = service.TooBig
+	case before <= p.aged:
+		d.Urgency = service.Aged
+	}
+	return d
 }
 
 // pass plans one pass and carries it out, unless the run is dry.
@@ -46,7 +55,7 @@ func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 		return nil
 	}
 	for _, h := range r.engine.Holders {
-		defer h.BeginPass(ctx, s.deletion(run, max(p.cutoff, s.aged, s.young)))()
+		defer h.BeginPass(ctx, p.deletion(run, max(p.cutoff, s.aged, s.young)))()
 	}
 	s.namedTo = -1
 	fenced, err := s.plan(ctx, run, p.cutoff)
@@ -150,10 +159,12 @@ func (p *plan) stepFrom(run *expiry, done int) (n int, _ error) {
 	for i, f := range p.goes[done:] {
 		live := p.weights[done+i]
 		isFull := weight+live > p.files.Log.SegmentSize() || p.isFull() && weight+live > 0
-		if n > 0 && isFull || !run.mayDelete(n+1) {
+		d := p.deletion(run, p.endOf(f))
+		leavesForce := d.Urgency != service.Forced && p.deletion(run, f.Start).Urgency == service.Forced
+		if n > 0 && (isFull || leavesForce) || !run.mayDelete(n+1) {
 			break
 		}
-		if stays, err := p.keeps(run, p.deletion(run, p.endOf(f))); stays {
+		if stays, err := p.keeps(run, d); stays {
 			return n, err
 		}
 		n, weight = n+1, weight+live
@@ -163,31 +174,26 @@ func (p *plan) stepFrom(run *expiry, done int) (n int, _ error) {
 
 // keepLive copies the live records before d.Before, and commits the list. It returns how far the log may go, which can be less.
 func (p *plan) keepLive(ctx context.Context, run *expiry, d service.Deletion) (service.Deletion, error) {
-	c, list := p.newCopier(d.Before), p.list
+	c, isForced := p.newCopier(d.Before), d.Urgency == service.Forced
 	oldest, err := c.oldest()
-	switch {
-	case err != nil, oldest >= d.Before:
-	case p.mayKeep:
-		var last []kept.File
-		if n := len(list.Files); n > 0 && p.isSmall(list.Files[n-1]) && !p.isFull() {
-			last = list.Files[n-1:]
+	if err != nil {
+		return d, err
+	}
+	if oldest < d.Before && !p.mayKeep {
+		if !isForced { // the plan has met a damaged unit
+			d.Before = oldest - oldest%p.files.Log.SegmentSize()
 		}
-		if list, err = c.write(ctx, last); len(last) > 0 && p.unreadable[last[0].Sum] {
-			list, err = c.write(ctx, nil)
-		}
-		if d.Urgency == service.Forced && errors.Is(err, syscall.ENOSPC) {
-			list, err, d.Loses = p.list, nil, true
-		}
-	case d.Urgency == service.Forced:
-		d.Loses = true
-	default: // the plan has met a damaged unit
-		d.Before = oldest - oldest%p.files.Log.SegmentSize()
+		d.Loses, c.to, c.onlyNotes, oldest = isForced, d.Before, true, math.MaxInt64
+	}
+	list := p.list
+	if oldest < d.Before || c.hasNotes() {
+		list, err = c.writeAfterLast(ctx)
+	}
+	if isForced && errors.Is(err, syscall.ENOSPC) {
+		list, err, d.Loses = p.list, nil, true
 	}
 	if err != nil || list.IsEmpty() && p.files.Kept.List().IsEmpty() {
 		return d, err
-	}
-	if d.Loses {
-		list = list.Unserved() // consumers must not read on across the gap
 	}
 	return d, p.commit(ctx, run, list.Upto(d.Before))
 }

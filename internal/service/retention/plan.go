@@ -95,7 +95,9 @@ func (s *survey) plan(ctx context.Context, run *expiry, cutoff int64) (p *plan, 
 			p.goes, horizon = append(p.goes, f), s.endOf(f)
 		}
 	}
-	if err := s.ask(ctx, s.deletion(run, horizon)); err != nil {
+	d := p.deletion(run, max(cutoff, s.aged))
+	d.Before = horizon
+	if err := s.ask(ctx, d); err != nil {
 		return nil, err
 	}
 	if p.liveSet, err = s.liveBefore(horizon, cutoff); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // line is a message with the three names by which a program finds it.
@@ -404,4 +405,27 @@ func TestReadingKeptMessagesAllocatesNothing(t *testing.T) {
 		res.Release()
 	})
 	require.LessOrEqual(t, allocs, 1.0)
+}
+
+func TestARedrivenLetterStaysEndedOnceKeptFilesAreForbidden(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		d.put(&message.Message{Topic: "Jobs"})
+		d.withJobs(func(_ *workqueue.Queue, receive func() []*workqueue.Job) {
+			require.NoError(d, receive()[0].Reject(d.Context()))
+		})
+		d.fill(4)
+		d.dropBusy()
+		require.NoError(d, d.SetRetention(d.Context(), rocketstore.Retention{NoKeptFiles: true}))
+		for _, want := range []int64{1, 0} {
+			n, err := d.ConsumerGroup("g").Redrive(d.Context(), "Jobs")
+			require.NoError(d, err)
+			require.Equal(d, want, n)
+			d.withJobs(func(_ *workqueue.Queue, receive func() []*workqueue.Job) { d.finishAll(receive, 1, d.ack) })
+			_, end := d.Bounds()
+			d.fill(4)
+			d.dropBusy()
+			require.Greater(d, d.start(), end)
+			d.restart()
+		}
+	})
 }
