@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -362,7 +364,7 @@ func TestRebuildMakesNoWheelBesideRocksDB(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(made, timerlog.WheelFile))
 }
 
-func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
+func TestImportKeepsOneCopyOfAKeptTimer(t *testing.T) {
 	t.Parallel()
 	from, _ := storeWithTimers(t, "4.9")
 	before := succeed(t, "export", from)
@@ -374,11 +376,40 @@ func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
 	_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 	require.NoError(t, errors.Join(err, s.Close(t.Context())))
 	requireNoWarning(t, from)
-	rolled := func(r commitlog.Record) bool { return message.Lookup(r.Properties, timerindex.PropertyOrigin) != nil }
-	require.True(t, slices.ContainsFunc(logOf(t, from), func(r commitlog.Record) bool { return rolled(r) && string(r.Body) == "far" }))
+	require.FileExists(t, filepath.Join(from, layout.KeptList))
 
 	dir, status, errOut := importSmall(t, []string{succeed(t, "export", from), before})
 	require.Zero(t, status, errOut)
+	requireEachTimerOnce(t, dir)
+}
+
+// Releases up to v0.5.0 wrote a timer again at the end of the log.
+func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
+	t.Parallel()
+	from, _ := storeWithTimers(t, "4.9")
+	d, err := read.Open(os.DirFS(from))
+	require.NoError(t, err)
+	var far, last read.LogRecord
+	next := int64(0)
+	for last, err = range d.Log(t.Context(), read.LogRange{}, finding.Ignore) {
+		require.NoError(t, err)
+		if string(last.Topic) != names.TimerTopic {
+			continue
+		}
+		next = last.QueueOffset + 1
+		if string(last.Body) == "far" {
+			far = read.Clone(&last)
+		}
+	}
+	timer, ok := timerindex.Parse(&far.Record)
+	require.True(t, ok)
+	far.Properties = fmt.Appendf(nil, "%s\x011\x02%s\x01%d %d\x02%s", timerindex.PropertyRolls, timerindex.PropertyOrigin, far.PhysicalOffset, timer.Due, far.Properties)
+	far.QueueOffset, far.PhysicalOffset, far.StoreTimestamp = next, last.PhysicalOffset+int64(last.Size), last.StoreTimestamp+1
+	line := fmt.Sprintf(`{"record":%q,"timer":"waiting"}`+"\n", base64.StdEncoding.EncodeToString(far.AppendTo(nil)))
+
+	dir, status, errOut := importSmall(t, []string{line, succeed(t, "export", from)})
+	require.Zero(t, status, errOut)
+	rolled := func(r commitlog.Record) bool { return message.Lookup(r.Properties, timerindex.PropertyOrigin) != nil }
 	require.False(t, slices.ContainsFunc(logOf(t, dir), rolled))
 	requireEachTimerOnce(t, dir)
 }

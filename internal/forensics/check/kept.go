@@ -18,7 +18,10 @@ import (
 
 // checkKept verifies the kept files, counts their lost messages, and widens the spans of their queues.
 func (c *checker) checkKept(ctx context.Context, spans map[names.Queue]queueSpan) error {
-	entries, _ := c.dir.List(layout.CommitLog) // first, because a writer lists a file after it has made it; the scan reports an error
+	entries, err := c.dir.List(layout.CommitLog) // first, because a writer lists a file after it has made it
+	if err != nil {
+		return err
+	}
 	list, err := c.dir.Kept()
 	if err != nil {
 		c.loss.lacksKeptList = true

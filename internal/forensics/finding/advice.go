@@ -206,7 +206,8 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	BadCatalogRecord: byHand("removed messages may be served again, and values may be out of date", "if a later release wrote the store, use that release; otherwise repeat the removals and set the values again"),
 	BadCatalogFile:   byHand("the store may refuse to open, and values whose records have expired may be lost", "stop the store and restore the file from a backup, or remove it; then look at the result with the verb values"),
 
-	KeptFiles:    byHand("RocketMQ 4 and 5 refuse to start on this directory, and RocketMQ 3 skips the kept messages", "nothing; before RocketMQ takes the store over, run the verb convert"),
+	KeptFiles: byHand("RocketMQ needs `storectl convert` first: 4 and 5 refuse to start on this directory, and 3 skips the kept messages",
+		"nothing; before RocketMQ takes the store over, run the verb convert"),
 	KeptLeftOver: byHand("no message needs these bytes", "nothing; the store deletes them by itself"),
 	BadKeptFile: byHand("the oldest messages are lost, or cannot be found by their id or key",
 		"stop the store and put the file back from a backup or another copy; without one, a damaged list is given up by moving commitlog/kept* away, "+

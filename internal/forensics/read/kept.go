@@ -57,6 +57,9 @@ func (c *keptCache) refresh(d *Dir) (err error) {
 		f.Close()
 	}
 	if c.stored == nil || c.stamp != stamp {
+		if _, err := d.List(layout.CommitLog); err != nil { // other readers name the same error, so it is shown once
+			return err
+		}
 		c.stored, err = kept.ReadList(d.Mapped())
 		c.stamp, c.list, c.start = stamp, c.stored, -1
 	}
