@@ -2,14 +2,18 @@ package agreement_test
 
 import (
 	"flag"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/agreement"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
@@ -75,6 +79,9 @@ func play(t *testing.T, file, dialect string, chosen func(way, cost int) bool) {
 			got, err := way.Run(t, subject)
 			require.NoError(t, err)
 			want := c.Want(way.Kind)
+			if strings.HasPrefix(way.Name, "export") {
+				dropSingles(t, subject, got)
+			}
 			if *update && !renewed[way.Kind] {
 				clear(want)
 				maps.Copy(want, got)
@@ -85,6 +92,29 @@ func play(t *testing.T, file, dialect string, chosen func(way, cost int) bool) {
 				t.Error(wrong)
 			}
 		})
+	}
+}
+
+// dropSingles takes the jobs that were kept alone out of the messages of an import. There they are in the log, where every consumer
+// can read them; docs/tools/move.md states that limit.
+func dropSingles(t *testing.T, s *agreement.Subject, got agreement.Facts) {
+	file := s.Files[layout.KeptList]
+	if file == nil {
+		return
+	}
+	list, err := kept.DecodeList(file.Data)
+	require.NoError(t, err)
+	for name, q := range list.Queues {
+		question := "messages " + name.String()
+		rest := slices.DeleteFunc(strings.Fields(got[question]), func(m string) bool {
+			var at int64
+			_, err := fmt.Sscanf(m, "%d:", &at)
+			return err == nil && at < q.First && q.Has(at)
+		})
+		got[question] = strings.Join(rest, " ")
+		if len(rest) == 0 {
+			delete(got, question)
+		}
 	}
 }
 
