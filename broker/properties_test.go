@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -75,6 +76,13 @@ func TestMaxDiskLetsTheStoreChooseTheSizesThatAreNotSet(t *testing.T) {
 	_, err = broker.New(t.Context(), &o)
 	require.ErrorContains(t, err, "need at least")
 	require.ErrorContains(t, err, "the setting is maxDisk")
+}
+
+func TestTheSettingNoKeptFilesReachesTheStore(t *testing.T) {
+	inWorld(t, withSettings(t, small("4.9"), "noKeptFiles=true"), func(t *testing.T, w *world) {
+		require.True(t, w.broker.Store().Retention().NoKeptFiles)
+		require.Contains(t, w.peer().body(remoting.GetBrokerConfig), "noKeptFiles=true")
+	})
 }
 
 func TestOnlyTheSettingChangesTheRecordedKeepUnconsumedUnderStorectl(t *testing.T) {

@@ -214,6 +214,7 @@ func storeSettings() []setting {
 		properties.Time("cleanResourceInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Every }),
 		keepUnconsumedSetting(),
 		properties.Bool("refuseWhenFull", false, func(o *Options) *bool { return &o.Store.Retention.RefuseWhenFull }),
+		properties.Bool("noKeptFiles", false, func(o *Options) *bool { return &o.Store.Retention.NoKeptFiles }),
 		properties.Number("maxDisk", 1, maxInt64, func(o *Options) *int64 { return &o.Store.Retention.MaxDisk }),
 		properties.Number("deleteFileBatchMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Retention.FilesPerRound }),
 	}

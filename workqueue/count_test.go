@@ -70,13 +70,13 @@ func TestAllWaysCountTheSameJobs(t *testing.T) {
 		"ordered and plain": {func(*rig) {}, 2},
 		"retried":           {func(r *rig) { r.ok(r.expect("b", 1).Retry(r.ctx, 0)); r.expect("b", 2) }, 3},
 		"finished":          {func(r *rig) { r.ok(r.commit(r.resultOf(r.expect("b", 1)))) }, 2},
-		"moved":             {func(r *rig) { r.expire() }, 2},
+		"kept":              {func(r *rig) { r.expire() }, 2},
 		"trimmed":           {func(r *rig) { r.expect("b", 1); r.ok(r.store.Trim(r.ctx, topic, 0, 1)) }, 1},
 		"deleted":           {func(r *rig) { r.ok(r.store.DeleteTopic(r.ctx, topic)); r.put(0, "new") }, 0},
 		"reset":             {func(r *rig) { r.store.SetConsumerOffset(topic, group, 0, 0) }, 1},
 		"ordered reset":     {func(r *rig) { r.store.SetConsumerOffset(topic, "sorters", 0, 2) }, 1},
 		"forced": {func(r *rig) {
-			r.options.HoldDelayed = true
+			r.options.Retention.NoKeptFiles = true
 			r.restart()
 			for range 3 {
 				r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})

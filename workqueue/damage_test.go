@@ -228,23 +228,42 @@ func TestRetentionKeepsTheOriginalOfASkippedCopy(t *testing.T) {
 	}
 }
 
-func TestAParkedJobOutlivesTheLossOfItsCheckPoint(t *testing.T) {
-	for _, how := range []string{"repair skip", "recover skip"} {
+func TestAKeptJobOutlivesTheLossOfItsCheckPoint(t *testing.T) {
+	for _, how := range []string{"bit", "repair skip", "recover skip"} {
 		bubble(t, func(r *rig) {
-			r.rules.Invisible = time.Hour
-			r.start("parked")
-			r.expect("parked", 1)
-			time.Sleep(time.Second)
-			require.Positive(r, r.expire().LogStart)
-			r.send(&message.Message{Topic: "Filler"})
-			points := r.records(func(c *commitlog.Record) bool { return isCheckPoint(c) && strings.Contains(string(c.Body), retryTopic) })
+			r.start("kept")
+			job := r.expect("kept", 1)
+			r.expireAll()
+			r.ok(job.Extend(r.ctx, time.Hour))
+			r.fill()
+			points := r.records(isCheckPoint)
 			r.ok(r.store.Close(r.ctx))
 			harms[how](r, &points[0])
-			r.start()
-			require.Equal(r, []string{"parked"}, r.drain(), how)
+			r.openStore()
+			time.Sleep(time.Second)
+			r.expireAll()
+			r.restart()
+			r.jump(time.Hour)
+			require.Equal(r, []string{"kept"}, r.drain(), how)
 			r.finished()
+			r.requireOneRemedy(how)
 		})
 	}
+}
+
+func TestAKeptJobOutlivesDamageToItsKeptCheckPoint(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.keepOne()
+		name := (*assembly.Store)(r.store).Kept().List().Files[0].Name()
+		r.ok(r.store.Close(r.ctx))
+		r.disk = copyOf(r, r.disk) // without the timer's own files
+		r.options.FS = r.disk
+		r.overwrite(r.disk, name, int64(strings.LastIndex(golden.ReadFile(r, r.disk, name), "TAGS\x01ck")), []byte("X"))
+		r.start()
+		require.Equal(r, []string{"a1"}, r.drain())
+		r.finished()
+		r.requireOneRemedy("bit")
+	})
 }
 
 func TestRetentionKeepsAnOrderedJobWhoseMarksAreLost(t *testing.T) {

@@ -39,7 +39,7 @@ func TestANewMessageInheritsNothingFromACutJob(t *testing.T) {
 	})
 }
 
-func TestAJobMovesOnceWhileSomethingElseKeepsTheLog(t *testing.T) {
+func TestRetentionWritesNoCopyOfAJobIntoTheLog(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.options.Retention, r.rules.Invisible = rocketstore.Retention{MaxBytes: segment}, 24*time.Hour
 		r.start("a")
@@ -49,12 +49,7 @@ func TestAJobMovesOnceWhileSomethingElseKeepsTheLog(t *testing.T) {
 			r.send(&message.Message{Topic: "Noise", Body: make([]byte, segment*2/3)})
 			time.Sleep(time.Second)
 		}
-		copies := 0
-		for _, err := range r.store.Messages(retryTopic, 1, 0) {
-			r.ok(err)
-			copies++
-		}
-		require.Equal(r, 1, copies)
+		require.Empty(r, (*assembly.Store)(r.store).Jobs().Source().QueueIDs(retryTopic))
 		r.jump(time.Hour)
 		time.Sleep(time.Minute)
 		start, end := r.store.Bounds()

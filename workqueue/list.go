@@ -59,7 +59,7 @@ type Info struct {
 
 // List shows jobs without taking them, unlike [Queue.Jobs]. It yields those that are in a state when the loop begins. Workers
 // pause only while it notes the places of the open jobs, as for a status. It then reads one message at a time, and the loop may
-// call Cancel and RetryNow. A job that retention moves or deletes meanwhile may be missing.
+// call Cancel and RetryNow. A job that retention deletes meanwhile may be missing.
 //
 // List continues after an error that matches [rocketstore.ErrCorrupt]. Any other error is the last value.
 func (q *Queue) List(ctx context.Context, s State) iter.Seq2[Info, error] {

@@ -302,7 +302,7 @@ func TestABlockedJobKeepsNoSegmentUnderKeepUnconsumed(t *testing.T) {
 	})
 }
 
-func TestABacklogBehindAnOrderedJobThatIsTooLargeToMoveStays(t *testing.T) {
+func TestABacklogBehindAnOrderedJobStaysDespiteALimit(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.rules.Ordered = true
 		r.start("first")
@@ -311,7 +311,8 @@ func TestABacklogBehindAnOrderedJobThatIsTooLargeToMoveStays(t *testing.T) {
 		for range 20 {
 			r.put(0, strings.Repeat("x", segment/4))
 		}
-		require.EqualValues(r, 20+1, r.expire().Kept.Jobs)
+		r.expire()
+		require.Zero(r, r.status(20, 0, 1, 0).Missed)
 		r.jump(time.Hour)
 		require.Len(r, r.drain(), 21)
 	})
@@ -392,4 +393,3 @@ func TestRetentionKeepsTheMessagesBehindACopyThatNoWorkerHasLookedAt(t *testing.
 		require.Equal(r, []string{"a1", "a2"}, r.drain())
 	})
 }
-

@@ -91,7 +91,8 @@ func TestRetriesInSeparateQueuesComeOnce(t *testing.T) {
 			r.send(&message.Message{Topic: retryTopic, QueueID: int32(1 + i/2), Body: []byte(body), ReconsumeTimes: 1, Properties: "1ST_POP_TIME\x011"})
 		}
 		r.store.SetConsumerOffset(retryTopic, group, 1, 1) // a kill has lost that of queue 2
-		require.EqualValues(r, 3, r.expire().Kept.Jobs)
+		r.expireAll()
+		r.status(0, 0, 3, 0)
 		r.options.HoldDelayed = false
 		r.restart()
 		time.Sleep(100 * time.Millisecond)

@@ -80,7 +80,7 @@ func TestAReceiptFindsTheJobThatRetentionHasMoved(t *testing.T) {
 
 func TestADeletedJobDoesNotBlockItsOrderedQueue(t *testing.T) {
 	bubble(t, func(r *rig) {
-		r.rules.Ordered = true
+		r.rules.Ordered, r.options.Retention.NoKeptFiles = true, true
 		r.startRemote("a").pop("a")
 		for range 2 {
 			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})
@@ -112,14 +112,12 @@ func TestRetentionKeepsTheOrderOfAnAbandonedRun(t *testing.T) {
 		require.Len(r, got, 2)
 		r.ok(w.Close(r.ctx))
 		r.jump(time.Hour)
-		for copies := 0; copies < 3; { // until the first copy is copied
+		for range 8 { // the two jobs go into different passes
 			_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 6 * segment})
 			r.ok(err)
 			fill()
-			res, err := r.store.Get(r.ctx, rocketstore.GetRequest{Topic: retryTopic, Offset: 99})
-			r.ok(err)
-			copies = int(res.Max)
 		}
+		require.Empty(r, r.bodies(topic))
 		r.openQueue(topic, group)
 		require.Equal(r, []string{"a", "b"}, strings.Fields(strings.Join(r.drain(), "")))
 	})

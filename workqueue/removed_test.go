@@ -94,22 +94,24 @@ func TestTopicAgeSparesJobs(t *testing.T) {
 	})
 }
 
-func TestFinishedCopiesDoNotKeepATrimmedLog(t *testing.T) {
+func TestNeitherKeptNorFinishedJobsKeepATrimmedLog(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.inEveryState()
-		r.expire() // parks the jobs
+		r.expireAll()
 		_, end := r.store.Bounds()
 		reclaim := func() int64 {
-			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment-1000)})
+			r.fill()
 			r.ok(r.store.DeleteTopic(r.ctx, "Filler"))
 			time.Sleep(3 * time.Second)
 			start, _ := r.store.Bounds()
 			return start
 		}
-		require.Less(r, reclaim(), end)
+		require.Greater(r, reclaim(), end)
+		_, end = r.store.Bounds()
 		r.jump(time.Hour)
 		require.ElementsMatch(r, []string{"waits", "in flight", "copy"}, r.drain())
 		require.Greater(r, reclaim(), end)
+		require.True(r, (*assembly.Store)(r.store).Kept().List().IsEmpty())
 	})
 }
 

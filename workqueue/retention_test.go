@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-func TestRetentionMovesOpenJobsAndKeepsTheirReceipts(t *testing.T) {
+func TestRetentionKeepsOpenJobsWithTheirIDsAndReceipts(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.start("stuck", "waits", "due")
 		jobs := r.receive(3)
@@ -26,10 +26,14 @@ func TestRetentionMovesOpenJobsAndKeepsTheirReceipts(t *testing.T) {
 		}
 		r.ok(jobs[0].Ack(r.ctx))
 		r.kill()
-		r.ok(r.expect("due", 2).Ack(r.ctx))
+		due := r.expect("due", 2)
+		require.Equal(r, jobs[2].ID(), due.ID())
+		r.ok(due.Ack(r.ctx))
 		require.Empty(r, r.drain())
 		r.jump(time.Hour)
-		r.ok(r.expect("waits", 2).Ack(r.ctx))
+		waits := r.expect("waits", 2)
+		require.Equal(r, jobs[1].ID(), waits.ID())
+		r.ok(waits.Ack(r.ctx))
 		r.finished()
 	})
 }
@@ -96,9 +100,9 @@ func TestSlowWorkersLoseNoJobToRetentionBySize(t *testing.T) {
 	})
 }
 
-func TestJobsKeepTheirSegmentWithHoldDelayed(t *testing.T) {
+func TestJobsKeepTheirSegmentWithNoKeptFiles(t *testing.T) {
 	inBothOrders(t, func(r *rig) {
-		r.options.HoldDelayed = true
+		r.options.Retention.NoKeptFiles = true
 		r.start("a")
 		r.expect("a", 1)
 		require.EqualValues(r, 1, r.expire().Kept.Jobs)

@@ -189,6 +189,21 @@ func (s *Store) hasKeptMessages(topic string) bool {
 	return false
 }
 
+// OldestKeptTime returns the store time of the oldest message that consumers read from the kept files, in ms.
+func (s *Store) OldestKeptTime() (time int64, ok bool) {
+	list, oldest := s.kept.List(), int64(math.MaxInt64)
+	for name, k := range list.Queues {
+		first, _ := s.InLog(s.queues.Lookup(name.Topic, name.ID))
+		if run, ok := k.From(first); ok && list.FileOf(run).From < oldest {
+			if u, err := s.kept.Unit(name, run.From); err == nil && !u.IsFiller() {
+				oldest = min(oldest, u.PhysicalOffset)
+			}
+		}
+	}
+	h, err := s.reader.Peek(oldest)
+	return h.StoreTimestamp, err == nil
+}
+
 // tidyKept deletes what a crash has left of a pass. The next pass tries again, so a failure does not stop the opening.
 func (s *opener) tidyKept() {
 	if s.Mode().OnlyReads() {

@@ -104,8 +104,11 @@ func (c *View) Peers() (leader string, all []string, ok bool) {
 // Deposed asks a majority whether a broker that believes it leads has lost the lead.
 func (c *View) Deposed() bool { return c.term != nil && c.term.Verify() != nil }
 
-// FirstStoreTime returns the store time of the log's first message in Unix milliseconds, or -1.
+// FirstStoreTime returns the store time of the oldest message that consumers can read, in Unix milliseconds, or -1.
 func (c *View) FirstStoreTime() int64 {
+	if time, ok := c.parts().OldestKeptTime(); ok {
+		return time
+	}
 	start, _ := c.store.Bounds()
 	for r, err := range c.parts().Records(start) {
 		if err != nil {

@@ -41,8 +41,11 @@ func (s *Service) Losses(ctx context.Context, t Taking) (losses []missed.Loss, _
 			if err != nil {
 				return err
 			}
+			for i := 0; i < len(list) && !t.Jobs; i++ {
+				list[i].First = min(list[i].End, max(list[i].First, v.KeptBefore(k, list[i].ID)))
+			}
 			for _, q := range v.Sum(k, list, work).Queues {
-				if n := q.Lag(); n > 0 {
+				if n := q.Lag() - q.Kept; n > 0 {
 					losses = append(losses, missed.Loss{Topic: k.Topic, Group: k.Name, QueueID: q.ID, Messages: n, Before: q.End})
 				}
 			}

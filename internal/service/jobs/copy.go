@@ -156,10 +156,10 @@ func (g *Group) reportLoss(gq *board.Queue, at int64, err error) {
 	}
 }
 
-// AddCopy adds a copy of a job's message, with further properties.
-func (e *Edit) AddCopy(of *Stored, m message.Message, topic string, id int32, attempts int, more ...string) (err error) {
+// AddCopy adds a copy of a job's message to queue 0 of a topic, with further properties.
+func (e *Edit) AddCopy(of *Stored, m message.Message, topic string, attempts int, more ...string) (err error) {
 	encoder := e.Group.Store.Encoder()
-	m.Topic, m.QueueID, m.ReconsumeTimes, m.StoreHost = topic, id, int32(attempts), message.Host{}
+	m.Topic, m.QueueID, m.ReconsumeTimes, m.StoreHost = topic, 0, int32(attempts), message.Host{}
 	m.Properties = reserved.ForRetry(m.Properties).Delete(message.PropertyMultiDispatch).Delete(message.PropertyCRC32)
 	if m.Properties, err = encoder.WithProperties(m.Properties, more...); err != nil {
 		return err
@@ -181,32 +181,32 @@ func (e *Edit) AddCopy(of *Stored, m message.Message, topic string, id int32, at
 	return nil
 }
 
-// AddRetryCopy adds a copy of a message for a queue of the group's retry topic.
-func (e *Edit) AddRetryCopy(j *board.Job, read *Stored, id int32, attempts int) error {
+// AddRetryCopy adds a copy of a message for the group's retry topic.
+func (e *Edit) AddRetryCopy(j *board.Job, read *Stored, attempts int) error {
 	m := &read.Message
-	more := read.WithOriginal(reserved.Owner, e.Group.Name+" "+strconv.Itoa(int(m.QueueID)))
+	more := read.withOriginal(reserved.Owner, e.Group.Name+" "+strconv.Itoa(int(m.QueueID)))
 	if !read.Rank.IsOfMessage() {
 		more = append(more, reserved.Rank, read.Rank.String())
 	}
 	if m.Property(reserved.FirstPop) == "" {
 		more = append(more, reserved.FirstPop, strconv.FormatInt(min(j.Since, e.Group.Store.Now()), 10))
 	}
-	return e.AddCopyWithError(read, e.Group.TopicOf(pops.FromRetry), id, attempts, more)
+	return e.addCopyWithError(read, e.Group.TopicOf(pops.FromRetry), attempts, more)
 }
 
-// AddCopyWithError is AddCopy with the job's last error, if the copy has room for that.
-func (e *Edit) AddCopyWithError(read *Stored, topic string, id int32, attempts int, more []string) error {
+// addCopyWithError is AddCopy with the job's last error, if the copy has room for that.
+func (e *Edit) addCopyWithError(read *Stored, topic string, attempts int, more []string) error {
 	if read.LastError != "" {
-		err := e.AddCopy(read, read.Message, topic, id, attempts, append(more, reserved.LastError, read.LastError)...)
+		err := e.AddCopy(read, read.Message, topic, attempts, append(more, reserved.LastError, read.LastError)...)
 		if !errors.Is(err, commitlog.ErrMessageIllegal) {
 			return err
 		}
 	}
-	return e.AddCopy(read, read.Message, topic, id, attempts, more...)
+	return e.AddCopy(read, read.Message, topic, attempts, more...)
 }
 
-// WithOriginal adds the property that names the original, or else its stand-in.
-func (s *Stored) WithOriginal(namesAndValues ...string) []string {
+// withOriginal adds the property that names the original, or else its stand-in.
+func (s *Stored) withOriginal(namesAndValues ...string) []string {
 	if s.Origin.Offset < 0 {
 		return append(namesAndValues, reserved.StandIn, strconv.FormatInt(s.Origin.StandIn, 10))
 	}
@@ -216,14 +216,14 @@ func (s *Stored) WithOriginal(namesAndValues ...string) []string {
 // addDeadLetter leaves out as many of the store's properties as it must. The put has left room for the rest.
 func (e *Edit) addDeadLetter(read *Stored, attempts int) error {
 	g, m := e.Group, read.Message
-	if e.AddCopyWithError(read, g.DeadLetters(), 0, attempts, read.WithOriginal(message.PropertyRetryTopic, g.Topic)) == nil {
+	if e.addCopyWithError(read, g.DeadLetters(), attempts, read.withOriginal(message.PropertyRetryTopic, g.Topic)) == nil {
 		return nil
 	}
 	m.Properties = m.Properties.Delete(reserved.Original).Delete(reserved.FirstPop).Delete(message.PropertyRetryTopic)
-	if e.AddCopy(read, m, g.DeadLetters(), 0, attempts, message.PropertyRetryTopic, g.Topic) == nil {
+	if e.AddCopy(read, m, g.DeadLetters(), attempts, message.PropertyRetryTopic, g.Topic) == nil {
 		return nil
 	}
-	return e.AddCopy(read, m, g.DeadLetters(), 0, attempts)
+	return e.AddCopy(read, m, g.DeadLetters(), attempts)
 }
 
 // move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.
@@ -244,7 +244,7 @@ func (e *Edit) move(j *board.Job, reject bool, lastError string) error {
 	case err != nil:
 	case !reject && !g.Exhausted(j):
 		defer func(use reserve.Use) { e.use = use }(e.use) // a retry finishes nothing, and the job can come again in place
-		err = e.AddRetryCopy(j, &read, 0, j.Attempt())
+		err = e.AddRetryCopy(j, &read, j.Attempt())
 	default:
 		err = e.addDeadLetter(&read, j.Attempt())
 	}

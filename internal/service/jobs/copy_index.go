@@ -18,7 +18,7 @@ type copyIndex struct {
 	next   map[*board.Queue]int64 // the first queue offset that it has not looked at
 }
 
-// CopiesOf returns the places of a job's unfinished copies. The caller holds mu, and the turn, so that no job is being parked.
+// CopiesOf returns the places of a job's unfinished copies. The caller holds mu.
 func (g *Group) CopiesOf(id backlog.ID) (found []board.Position, _ error) {
 	if err := g.indexCopies(); err != nil {
 		return nil, err

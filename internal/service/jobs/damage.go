@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -126,8 +127,7 @@ func (s source) rangesOf(k pops.Key) (all []pops.Range) {
 func (g *Group) rewind(ctx context.Context, gq *board.Queue, r pops.Range) error {
 	e := g.NewEdit()
 	e.Restart(gq, min(r.From, gq.Next))
-	e.Marks = append(e.Marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: r.To})
-	e.Then(func() { gq.PendingBefore = r.To })
+	e.KeepUnread(gq, r.To)
 	for _, j := range gq.SortedJobs() {
 		if !j.HasPoint() {
 			e.Drop(j)
@@ -140,7 +140,7 @@ func (g *Group) rewind(ctx context.Context, gq *board.Queue, r pops.Range) error
 // copyParked makes retries of the parked copies that are not jobs. No offset leads to those.
 func (g *Group) copyParked(ctx context.Context, gq *board.Queue, r pops.Range) error {
 	var parked []*board.Job
-	for at := r.From; at < r.To; at++ {
+	for at := range state.Offsets(g.Source(), r.Topic, r.ID, r.From, r.To) {
 		if gq.Jobs[at] == nil {
 			parked = append(parked, &board.Job{Queue: gq, Offset: at, Since: g.Store.Now()})
 		}
@@ -150,7 +150,7 @@ func (g *Group) copyParked(ctx context.Context, gq *board.Queue, r pops.Range) e
 		var read Stored
 		err := g.readJob(j, &read)
 		if err == nil {
-			err = e.AddRetryCopy(j, &read, 0, j.Attempt())
+			err = e.AddRetryCopy(j, &read, j.Attempt())
 		}
 		if !reader.IsGone(err) && !errors.Is(err, commitlog.ErrMessageIllegal) {
 			failure = cmp.Or(failure, err)

@@ -28,13 +28,16 @@
 // Marks hold what RocketMQ's records cannot say; see package pops. Ignoring them repeats jobs, but loses none.
 //
 // A message that waits behind its key is a job like any other, and 32 of them share a check point. A group that is ordered by queue
-// records its jobs by marks instead, until retention wants their segment; see blocked.go. For the acknowledgements of ordered jobs, see acks.go.
+// records its jobs by marks instead. For the acknowledgements of ordered jobs, see acks.go.
 //
 // A job whose time is over moves to the group's retry topic as a copy. It comes again from its own record if its group is
-// ordered, if its process has died, or if the copy cannot be stored. Retention moves jobs too; see roll.go.
+// ordered, if its process has died, or if the copy cannot be stored.
 //
 // A reset, a redrive, a deletion and a move of retries change several groups in one batch; see joint.go. The retries of pull
 // consumers have groups too, which hold nothing but marks.
+//
+// Retention moves no job. It keeps the records in place, in kept files; see retention.go. Releases up to v0.5.0 wrote jobs again in a
+// queue of the retry topic, and those parked jobs are still read.
 //
 // Damage to a check point or a retry copy moves groups back; see damage.go.
 //

@@ -268,6 +268,12 @@ func (e *Edit) Restart(gq *board.Queue, offset int64) {
 	e.Then(func() { e.Group.ForgetMarks(gq, offset) })
 }
 
+// KeepUnread makes retention keep the unread messages before a queue offset, and lets the group read them in the kept files.
+func (e *Edit) KeepUnread(gq *board.Queue, before int64) {
+	e.Marks = append(e.Marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: before})
+	e.Then(func() { gq.PendingBefore = before })
+}
+
 // AddReset adds a mark that changes the pops.Resets of a group's queue.
 func (e *Edit) AddReset(gq *board.Queue, m pops.Mark) {
 	m.Queue = gq.QueueKey

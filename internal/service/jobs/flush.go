@@ -44,7 +44,7 @@ func (g *Group) flush(ctx context.Context, closing bool) error {
 
 // forgetDeletedLimit makes the next round write a MarkLimit if retention has deleted the last one.
 func (g *Group) forgetDeletedLimit() {
-	if start, _ := g.Store.Reader().Bounds(); g.announcedAt < start {
+	if g.announcedAt < g.Store.Reader().Oldest() {
 		g.announcedAt = -1
 	}
 }

@@ -41,7 +41,7 @@ type Group struct {
 	unlogged    bool  // an offset has moved without a batch
 	unsynced    bool  // an offset has moved by a batch that no save has followed
 	unclean     bool  // the log had limits when it was read
-	announcedAt int64 // physical offset of the last MarkLimit, or -1
+	announcedAt int64 // physical offset in the batch of the last MarkLimit, or -1
 	unmerged    bool  // some of its queues are apart; guarded by the turn
 	worked      bool  // it has been open
 	takenOver   int64 // the sum of the ends of its pull retry queues, when it last took their retries

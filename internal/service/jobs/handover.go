@@ -108,7 +108,7 @@ func (s *Service) HandOver(ctx context.Context, k pops.Key) {
 // CopyRetries moves retries to the queue that a group of POP reads.
 func (j *Joint) CopyRetries(ctx context.Context, k pops.Key, work []backlog.Work) error {
 	return j.moveRetries(ctx, work, func(read *Stored, attempts int) error {
-		return j.Edit(k).AddRetryCopy(&board.Job{Since: j.Store.Now()}, read, 0, attempts)
+		return j.Edit(k).AddRetryCopy(&board.Job{Since: j.Store.Now()}, read, attempts)
 	})
 }
 
@@ -161,8 +161,8 @@ func (e *Edit) AddPulledCopy(read *Stored, attempts int) error {
 	if strings.Contains(g.Name, "_") { // a group of POP may share the topic
 		more = append(more, reserved.Owner, g.Name)
 	}
-	if e.AddCopy(read, m, g.Pulled().Topic, 0, attempts, read.WithOriginal(more...)...) == nil {
+	if e.AddCopy(read, m, g.Pulled().Topic, attempts, read.withOriginal(more...)...) == nil {
 		return nil
 	}
-	return e.AddCopy(read, m, g.Pulled().Topic, 0, attempts, more...)
+	return e.AddCopy(read, m, g.Pulled().Topic, attempts, more...)
 }

@@ -31,7 +31,7 @@ func (s *Service) AsLeader(ctx context.Context, f func() error) error {
 	defer s.nudgeIfIdle()
 	for {
 		err := s.Turn.Do(ctx, func() error {
-			err := s.NeedTable(ctx)
+			err := s.needTable(ctx)
 			if err == nil {
 				err = s.attachAll(ctx)
 			}
@@ -49,8 +49,8 @@ func (s *Service) AsLeader(ctx context.Context, f func() error) error {
 	}
 }
 
-// NeedTable reads the groups from the log, unless there is a group table of this term. The caller holds the turn.
-func (s *Service) NeedTable(ctx context.Context) (err error) {
+// needTable reads the groups from the log, unless there is a group table of this term. The caller holds the turn.
+func (s *Service) needTable(ctx context.Context) (err error) {
 	if t := s.table.Load(); t == nil || t.term.Err() != nil || s.open.Err() != nil {
 		_, err = s.refresh(ctx)
 	}
@@ -80,7 +80,10 @@ func (s *Service) GroupsFor(keys []pops.Key) (groups []*Group) {
 
 // Jointly lets f change some groups, and stores what it leaves. The caller holds the turn.
 func (s *Service) Jointly(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*Joint) error) error {
-	return s.JointlyUnseen(ctx, keys, use, func(j *Joint) error {
+	return s.jointlyAhead(ctx, keys, use, func(j *Joint) error {
+		if err := j.awaitEdits(ctx); err != nil {
+			return err
+		}
 		for _, g := range j.Groups {
 			g.Describe(j.View.Jobs)
 		}
@@ -88,17 +91,8 @@ func (s *Service) Jointly(ctx context.Context, keys []pops.Key, use reserve.Use,
 	})
 }
 
-// JointlyUnseen is jointly with a view that lacks the groups. So its cost does not grow with their jobs.
-func (s *Service) JointlyUnseen(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*Joint) error) error {
-	return s.jointlyAhead(ctx, keys, use, func(j *Joint) error {
-		if err := j.awaitEdits(ctx); err != nil {
-			return err
-		}
-		return f(j)
-	})
-}
-
-// jointlyAhead is JointlyUnseen that does not wait for the disk. So the queues may lack the records of the last edits.
+// jointlyAhead is Jointly with a view that lacks the groups, so its cost does not grow with their jobs. It does not wait for the disk,
+// so the queues may lack the records of the last edits.
 func (s *Service) jointlyAhead(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*Joint) error) error {
 	return s.withCopies(ctx, func(src source) error {
 		j := &Joint{Service: s, View: src.newView(), Groups: s.GroupsFor(keys), Use: use, Draft: s.batches.NewDraft()}

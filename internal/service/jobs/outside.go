@@ -63,20 +63,30 @@ func (g *Group) isPassed(j *board.Job) bool {
 	return g.queue == nil && !j.HasPoint() && j.Offset < g.storedOffset(j.Queue)
 }
 
-// reset continues a queue at a queue offset. Only the jobs before both the old and the new offset stay. The offset is stored
-// first, so that a crash loses no job.
+// reset continues a queue at a queue offset. The jobs before both the old and the new offset stay, and so do the kept ones
+// that the group would not read again. The offset is stored first, so that a crash loses no job.
 func (g *Group) reset(ctx context.Context, gq *board.Queue, to int64) error {
 	e, from := g.NewEdit(), min(gq.Saved, to)
 	e.Restart(gq, to)
 	if goesBack := to < gq.Next || gq.Rewound; !goesBack {
 		e.KeepCancelled(gq, to)
 	}
+	first, _ := g.Store.Visible(g.Store.Reader().Queue(gq.Topic, gq.ID))
+	if to < min(first, gq.PendingBefore) {
+		e.KeepUnread(gq, gq.PendingBefore)
+	}
+	isSpared := func(j *board.Job) bool { return to <= j.Offset && j.Offset < first && g.isStored(j) && !g.isRemoved(j) }
+	for _, j := range gq.SortedJobs() {
+		if isSpared(j) && !j.HasPoint() {
+			e.RecordAgain(j)
+		}
+	}
 	if err := e.Commit(ctx); err != nil {
 		return err
 	}
 	ended := g.SelectJobs(func(j *board.Job) bool {
 		stays := j.Offset < from && j.HasPoint()
-		return j.Queue == gq && !stays
+		return j.Queue == gq && !stays && !isSpared(j)
 	})
 	return g.editEach(ctx, ended, func(e *Edit, j *board.Job) {
 		if !j.HasPoint() {

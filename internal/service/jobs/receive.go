@@ -345,6 +345,7 @@ func (r *round) announce(ctx context.Context) {
 	if len(limits) > 0 {
 		g.pauses++ // other receivers rely on the limits
 		defer g.resume()
+		e.Then(func() { g.announcedAt = e.draft.End() - 1 })
 	}
 	for _, j := range r.counted {
 		e.countAttempt(j)

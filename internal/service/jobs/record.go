@@ -24,6 +24,13 @@ func (e *Edit) Record(j *board.Job, a board.AttemptRecord) {
 	e.bytes += len(a.LastError)
 }
 
+// RecordAgain stores the present attempt of a job whose marks a restart has ended.
+func (e *Edit) RecordAgain(j *board.Job) {
+	a := j.Until(j.Deadline)
+	a.LastError = e.Group.LastErrors[j]
+	e.Record(j, a)
+}
+
 func (e *Edit) recordByMark(j *board.Job, a board.AttemptRecord) {
 	e.addAcksOfKey(j)
 	e.Marks = j.AppendHeld(e.Marks, a)
@@ -71,7 +78,7 @@ func (e *Edit) countAttempt(j *board.Job) {
 // of points.
 func (e *Edit) addPoint(j *board.Job, a board.AttemptRecord) []*pops.Point {
 	gq, offset := j.Queue, j.Offset
-	point := e.checkPointOf(j, gq, a)
+	point := e.checkPointOf(j, a)
 	if e.lastPoint > 0 {
 		r := &e.revives[e.lastPoint-1]
 		distance := offset - r.Record.StartOffset
@@ -97,9 +104,9 @@ func (e *Edit) addPoint(j *board.Job, a board.AttemptRecord) []*pops.Point {
 
 // checkPointOf returns the check point for an attempt, without offsets. Its time differs from that of the job's earlier check points,
 // or their acknowledgements would end it too.
-func (e *Edit) checkPointOf(j *board.Job, gq *board.Queue, a board.AttemptRecord) revive.Record {
+func (e *Edit) checkPointOf(j *board.Job, a board.AttemptRecord) revive.Record {
 	r := revive.Record{
-		Topic: gq.Topic, Group: e.Group.Name, QueueID: gq.ID, Time: max(j.Since, gq.MinPop, e.issued),
+		Topic: j.Queue.Topic, Group: e.Group.Name, QueueID: j.Queue.ID, Time: max(j.Since, j.Queue.MinPop, e.issued),
 		CheckPoint: true, Tries: a.Tries, Failed: a.Waits != board.NoWait, Suspended: a.IsPostponed(),
 		Keyed: e.Group.HasOwnKey(j), LastError: cmp.Or(a.LastError, e.Group.LastErrors[j]),
 	}

@@ -64,7 +64,12 @@ func (s *Service) Name(ctx context.Context, d service.Deletion, live *service.Li
 	for _, r := range risked {
 		add(r, service.Need{Each: oneJob, Served: true})
 	}
-	for _, r := range found.Records() {
+	if len(risked) > 0 { // only the log shows where a repair has skipped a record
+		start, _ := rd.Bounds()
+		live.Pins = append(live.Pins, service.Pin{Physical: start, Counts: oneJob})
+	}
+	timersMayMove := s.passing.Load() && !s.Hold
+	for _, r := range found.Records(timersMayMove) {
 		add(r, service.Need{})
 	}
 	for gq, j := range found.State.Open() { // a worker may have finished it, but a crash would take that back
@@ -84,31 +89,31 @@ func (g *Group) name(live *service.Live) {
 	g.Complain(g.joinAllLines())
 	for _, gq := range g.Queues {
 		q := g.Store.Reader().Queue(gq.Topic, gq.ID)
-		for _, j := range gq.SortedJobs() {
-			switch {
-			case g.isRemoved(j) || !g.isStored(j):
-			case g.isUnrecordedBefore(j, g.fence.Load()):
-				live.Pins = append(live.Pins, service.Pin{Physical: j.Physical, Counts: oneJob})
-				live.AddOne(q, j.Offset, service.Counts{})
-			default:
+		for _, j := range slices.SortedFunc(g.openJobs(gq), board.ComparePositions) {
+			if !isUnrecordedBefore(j, g.fence.Load()) {
 				live.AddOne(q, j.Offset, oneJob)
+				continue
 			}
+			live.Pins = append(live.Pins, service.Pin{Physical: j.Physical, Counts: oneJob})
+			live.Add(q, service.Need{From: j.Offset, To: j.Offset + 1, Served: true}) // it may be kept already, and then no pin holds it
 		}
 		unread := g.unread(gq)
 		if unread.From >= unread.To {
 			continue
 		}
+		_, end := g.Store.Visible(q)
+		served := gq.From != pops.FromTopic || unread.To >= end || g.isHeldUp(gq) // else an abandoned group would keep all later messages too
 		others := slices.AppendSeq(slices.Collect(maps.Keys(gq.Jobs)), maps.Keys(gq.Done))
 		slices.Sort(others)
 		for _, at := range append(others, unread.To) {
-			live.Add(q, service.Need{From: unread.From, To: min(at, unread.To), Each: oneJob, Served: true})
+			live.Add(q, service.Need{From: unread.From, To: min(at, unread.To), Each: oneJob, Served: served})
 			unread.From = max(unread.From, at+1)
 		}
 	}
 }
 
 // isUnrecordedBefore reports whether a job lies before a physical offset, and only the group's offset leads to it.
-func (g *Group) isUnrecordedBefore(j *board.Job, physical int64) bool {
+func isUnrecordedBefore(j *board.Job, physical int64) bool {
 	return j.Physical < physical && !j.HasPoint() && !j.HasMark()
 }
 
@@ -148,18 +153,29 @@ func (g *Group) isHeldUp(gq *board.Queue) bool {
 // BeginPass keeps the messages before d.Before from becoming jobs, and tells the log about those that are jobs already.
 func (s *Service) BeginPass(ctx context.Context, d service.Deletion) (end func()) {
 	s.fence.Store(d.Before)
-	if s.Hold || d.Before == 0 {
-		return s.unfence
-	}
+	s.passing.Store(true)
 	s.Complain(s.Turn.Do(ctx, func() (err error) {
-		if t := s.table.Load(); t != nil {
+		if t := s.table.Load(); t != nil && s.mayWrite() && d.Before > 0 {
 			for _, g := range t.all() {
 				err = cmp.Or(err, g.Exclusively(ctx, func() error { return g.recordBefore(ctx, d.Before) }))
 			}
 		}
 		return err
 	}))
-	return s.unfence
+	s.Complain(s.endFinishedTimers(ctx))
+	return s.endPass
+}
+
+// endFinishedTimers takes the check points of finished jobs out of the timer, so that the pass need not keep them.
+func (s *Service) endFinishedTimers(ctx context.Context) error {
+	if s.Hold {
+		return nil
+	}
+	found, err := s.scan(ctx, true)
+	if err != nil {
+		return err
+	}
+	return s.Store.EndTimers(ctx, found.FinishedTimers())
 }
 
 // recordBefore stores the jobs before a physical offset that the log lacks, and the acknowledgements there that have found no room.
@@ -167,7 +183,10 @@ func (s *Service) BeginPass(ctx context.Context, d service.Deletion) (end func()
 func (g *Group) recordBefore(ctx context.Context, before int64) error {
 	refused := g.SelectJobs(func(j *board.Job) bool { return j.State == board.Refused && j.Physical < before })
 	err := g.editEach(ctx, refused, (*Edit).finish)
-	loose := g.SelectJobs(func(j *board.Job) bool { return g.isUnrecordedBefore(j, before) && !g.isRemoved(j) })
+	if err := g.followResets(ctx); err != nil {
+		return err
+	}
+	loose := g.SelectJobs(func(j *board.Job) bool { return isUnrecordedBefore(j, before) && !g.isRemoved(j) })
 	err = cmp.Or(err, g.editEach(ctx, loose, func(e *Edit, j *board.Job) { e.Record(j, j.Until(j.Deadline)) }))
 	e := g.NewEdit()
 	for _, gq := range g.Queues {
@@ -176,14 +195,13 @@ func (g *Group) recordBefore(ctx context.Context, before int64) error {
 			continue
 		}
 		if end, _ := g.Store.Reader().MinFor(q, before); end > max(gq.Next, gq.PendingBefore) { // the pass reports a failure
-			e.Marks = append(e.Marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: end})
-			e.Then(func() { gq.PendingBefore = end })
+			e.KeepUnread(gq, end)
 		}
 	}
 	return cmp.Or(err, e.Commit(ctx))
 }
 
-// stopsAtFence reports whether a receiver must leave a message alone. If so, unfence will wake it.
+// stopsAtFence reports whether a receiver must leave a message alone. If so, endPass will wake it.
 func (s *shared) stopsAtFence(physical int64) bool {
 	if physical >= s.fence.Load() {
 		return false
@@ -192,7 +210,8 @@ func (s *shared) stopsAtFence(physical int64) bool {
 	return physical < s.fence.Load()
 }
 
-func (s *Service) unfence() {
+func (s *Service) endPass() {
+	s.passing.Store(false)
 	s.fence.Store(0)
 	if !s.fenced.Swap(false) {
 		return
@@ -229,7 +248,7 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 	return first, err
 }
 
-// IsParking reports whether a queue of a retry topic holds jobs that an earlier release has parked, rather than the retries of a pull consumer.
+// IsParking reports whether a queue of a retry topic is a [pops.ParkingQueue], rather than one with the retries of a pull consumer.
 func (s *shared) IsParking(q *consumequeue.Queue) bool {
 	first, end := s.Store.Reader().BoundsOf(q)
 	if q.ID() != pops.ParkingQueue || first == end {

@@ -99,6 +99,7 @@ type shared struct {
 
 	fence      atomic.Int64               // physical offset before which no new job is handed out
 	fenced     atomic.Bool                // a receiver has stopped at the fence
+	passing    atomic.Bool                // retention is carrying out a pass
 	started    atomic.Int64               // end of the log when the store opened or was restored
 	complained atomic.Int64               // time of the last logged failure, s
 	unrestored atomic.Bool                // the last attempt to restore lost jobs has failed

@@ -50,6 +50,7 @@ func (g *Group) snapshot(withJobs bool) snapshot {
 	for i, gq := range g.Queues {
 		all[i].GroupQueue = &pops.GroupQueue{
 			GroupQueueKey: g.Queue(gq.From, gq.ID), Next: gq.Next, Done: maps.Clone(gq.Done), Cancelled: maps.Clone(gq.Cancelled), Resets: gq.Clone(),
+			PendingBefore: gq.PendingBefore,
 		}
 		if stored := g.storedOffset(gq); stored != gq.Saved {
 			all[i].Next = max(stored, gq.Ended)

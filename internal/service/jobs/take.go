@@ -118,7 +118,7 @@ func (r *round) takeNew(gq *board.Queue) (drained bool) {
 		}
 		first, end = r.Store.Visible(q)
 	}
-	if gq.Next < gq.PendingBefore { // damage may have taken the check point of a kept job
+	if gq.Next < gq.PendingBefore { // retention keeps these, although consumers may not see them
 		first, _ = r.Store.Held(q)
 	}
 	r.Touch(gq)

@@ -100,12 +100,10 @@ func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
 		return nil, fmt.Errorf("%w: %.80q is not a receipt of topic %s and group %s", ErrExpired, text, g.Topic, g.Name)
 	}
 	g.lockSoon()
+	defer g.mu.Unlock()
 	d, err := g.resumeAt(q, t, t.Position)
-	parking := g.ByKey[parkingQueue]
-	mayBeParked := parking != nil && len(parking.Jobs) > 0
-	g.mu.Unlock()
-	if d == nil && err == nil && mayBeParked {
-		d, err = g.resumeParked(ctx, q, t)
+	if d == nil && err == nil {
+		d, err = g.resumeParked(q, t)
 	}
 	if d == nil && err == nil {
 		err = g.expired(t.id.QueueID, t.id.Offset, errLeaseOver)
@@ -115,19 +113,17 @@ func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
 
 var parkingQueue = pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue}
 
-// resumeParked looks for the job of a ticket among those that an earlier release has moved.
-func (g *Group) resumeParked(ctx context.Context, q *Queue, t ticket) (d *Delivery, err error) {
-	err = g.Turn.Do(ctx, func() error {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		places, err := g.CopiesOf(t.id)
-		for _, at := range places {
-			if at.QueueKey == parkingQueue && d == nil && err == nil {
-				d, err = g.resumeAt(q, t, at)
-			}
+// resumeParked looks for the job of a ticket among those that an earlier release has parked. The caller holds mu.
+func (g *Group) resumeParked(q *Queue, t ticket) (d *Delivery, _ error) {
+	if gq := g.ByKey[parkingQueue]; gq == nil || len(gq.Jobs) == 0 || g.term.Err() != nil {
+		return nil, nil
+	}
+	places, err := g.CopiesOf(t.id)
+	for _, at := range places {
+		if at.QueueKey == parkingQueue && d == nil && err == nil {
+			d, err = g.resumeAt(q, t, at)
 		}
-		return err
-	})
+	}
 	return d, err
 }
 

@@ -117,7 +117,7 @@ func (u *upkeep) enterGroups() {
 	}
 }
 
-func (u *upkeep) mayWrite() bool { return !u.Hold || u.opened.Load() > 0 }
+func (s *Service) mayWrite() bool { return !s.Hold || s.opened.Load() > 0 }
 
 // takeTick reports whether a tick is due. The ticks that fell into a sleep are left out, so the first job after it waits for none.
 func (u *upkeep) takeTick() bool {

@@ -37,7 +37,7 @@ func (s *shared) withCopies(ctx context.Context, f func(source) error) error {
 		if s.StaleCopies.Swap(false) {
 			s.copies = backlog.Copies{}
 		} else if start != s.surveyedFrom || list != s.surveyedKept {
-			s.copies.Forget(func(q names.Queue, c backlog.Copy) bool { return !rd.Has(rd.Queue(q.Topic, q.ID), c.At, c.Physical) })
+			s.copies.Forget(src, func(q names.Queue, c backlog.Copy) bool { return !rd.Has(rd.Queue(q.Topic, q.ID), c.At, c.Physical) })
 			s.surveyedFrom, s.surveyedKept = start, list
 		}
 		return f(src)

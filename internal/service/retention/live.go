@@ -165,10 +165,12 @@ func (s *survey) liveBefore(end, cutoff int64) (*liveSet, error) {
 	}
 	for q, needs := range s.live.Needs {
 		for _, n := range needs {
-			if n.Served { // consumers must not read on across a gap
-				_, n.To = q.Bounds()
+			set.add(q, n.Span, false)
+			if n.Served { // consumers must not read on across a gap, nor begin earlier than they do now
+				first, _ := s.store.InLog(q)
+				_, end := q.Bounds()
+				set.add(q, kept.Span{From: max(n.From, first), To: end}, true)
 			}
-			set.add(q, n.Span, n.Served)
 		}
 	}
 	for name, live := range set.queues {

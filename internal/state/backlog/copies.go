@@ -20,7 +20,6 @@ import (
 type Copy struct {
 	At, Physical int64 // its queue offset and its physical offset
 	Original     Original
-	Size         int32 // bytes
 	First        FirstLetter
 }
 
@@ -87,7 +86,7 @@ func (c *Copies) read(ctx context.Context, src Source, q windowKey, from int64) 
 			continue
 		}
 		if k, ok := ownerOf(r, q); ok {
-			c := Copy{At: w.to, Physical: r.PhysicalOffset, Size: r.Size}
+			c := Copy{At: w.to, Physical: r.PhysicalOffset}
 			c.First, _ = FirstLetterOf(r)
 			c.Original = findOriginal(src, k.Topic, r)
 			w.copies[k] = append(w.copies[k], c)
@@ -96,15 +95,15 @@ func (c *Copies) read(ctx context.Context, src Source, q windowKey, from int64) 
 	return w.copies, ctx.Err()
 }
 
-// Forget frees the copies that retention has taken, and the windows that are left without any.
-func (c *Copies) Forget(isGone func(names.Queue, Copy) bool) {
+// Forget frees the copies that retention has taken, and the windows of the queues that have lost all records which they describe.
+func (c *Copies) Forget(src Source, isGone func(names.Queue, Copy) bool) {
 	for q, w := range c.windows {
 		for k, list := range w.copies {
 			if w.copies[k] = slices.DeleteFunc(slices.Clone(list), func(c Copy) bool { return isGone(q.Queue, c) }); len(w.copies[k]) == 0 {
 				delete(w.copies, k)
 			}
 		}
-		if len(w.copies) == 0 {
+		if first, end := src.Bounds(q.Topic, q.ID); first >= min(w.to, end) {
 			delete(c.windows, q)
 		}
 	}

@@ -3,6 +3,8 @@ package backlog
 import (
 	"cmp"
 	"context"
+	"maps"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/state"
@@ -27,6 +29,23 @@ type Move struct {
 	// Plan sets the rest.
 	From  int64 // the queue offset after the last message that the group has received
 	Skips bool  // the unfinished work before To ends
+	// Young is the queue offset of the first job before First that was stored at Reset.Time or later, or First. Retention has
+	// kept such jobs singly. No target can lie before them, so only their time tells whether the reset passes them.
+	Young int64
+}
+
+// Ends reports whether the move replays or skips the job at a queue offset.
+func (m *Move) Ends(at int64) bool {
+	isSkipped := m.Skips && m.passes(at)
+	return isSkipped || at >= m.To
+}
+
+// passes reports whether the job at a queue offset lies before the target.
+func (m *Move) passes(at int64) bool {
+	if at < m.First {
+		return at < m.Young
+	}
+	return at < m.To
 }
 
 // justNow is the age in ms up to which a time means the present. mqadmin sends "now" as the time at which it has started.
@@ -42,6 +61,7 @@ func (v *View) Plan(ctx context.Context, k pops.Key, r *Reset) (ended []Work, _ 
 	for i := range r.Moves {
 		m := &r.Moves[i]
 		var begun bool
+		m.Young = v.firstYoung(k, m.Span, r.Time)
 		m.From, begun = v.position(k, m.Span)
 		if r.OnlyBack && begun {
 			m.To = min(m.To, m.From)
@@ -67,11 +87,24 @@ func (v *View) Plan(ctx context.Context, k pops.Key, r *Reset) (ended []Work, _ 
 	return ended, err
 }
 
+// firstYoung returns Move.Young. In doubt a job is young.
+func (v *View) firstYoung(k pops.Key, span Span, time int64) int64 {
+	for _, at := range slices.Sorted(maps.Keys(v.groupQueue(k.Queue(pops.FromTopic, span.ID)).Jobs)) {
+		if at >= span.First || time == math.MaxInt64 {
+			break
+		}
+		if r, _ := v.Record(k.Topic, span.ID, at); r == nil || r.StoreTimestamp >= time {
+			return at
+		}
+	}
+	return span.First
+}
+
 // isBlocked reports whether an ordered job stands between the group and its target, unless the last reset has kept that job.
 func (v *View) isBlocked(k pops.Key, m *Move) bool {
 	gq := v.groupQueue(k.Queue(pops.FromTopic, m.ID))
 	for at, j := range gq.Jobs {
-		if at < m.To && j.Marked && j.Since > gq.ResetAt {
+		if m.passes(at) && j.Marked && j.Since > gq.ResetAt {
 			return true
 		}
 	}
@@ -107,11 +140,7 @@ func (v *View) ends(k pops.Key, r *Reset, w *Work) (bool, error) {
 	skips := !r.OnlyBack && !slices.ContainsFunc(moves, func(m Move) bool { return !m.Skips })
 	switch {
 	case !w.IsCopy():
-		if !found {
-			return false, nil
-		}
-		replayed := o.Offset >= moves[0].To
-		return replayed || moves[0].Skips, nil
+		return found && moves[0].Ends(o.Offset), nil
 	case found && o.Offset >= moves[0].To:
 		first, err := state.Intact(v, k.Topic, o.QueueID, o.Offset) // without it, the copy is all that is left
 		return first != nil && first.StoreTimestamp == o.StoreTime, err

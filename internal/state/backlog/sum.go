@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -43,8 +44,10 @@ func (c *Counts) add(s Stage) {
 type Queue struct {
 	Span
 	Counts
-	// Unfinished is the queue offset of the first unfinished message that the queue has, or End.
+	// Unfinished is the queue offset of the first unfinished message that the queue has, or End. A kept one may lie before First.
 	Unfinished int64
+	// Kept is the part of Unread that lies before First.
+	Kept int64
 }
 
 // Sum is the backlog of a group in a topic.
@@ -69,7 +72,7 @@ func (v *View) Sum(k pops.Key, spans []Span, work []Work) (s Sum) {
 		if i, found := slices.BinarySearchFunc(spans, w.Original.QueueID, func(q Span, id int32) int { return cmp.Compare(q.ID, id) }); found {
 			q := &s.Queues[i]
 			q.add(w.Stage)
-			if w.Original.Offset >= q.First {
+			if !w.IsCopy() || w.Original.Offset >= q.First {
 				q.Unfinished = min(q.Unfinished, w.Original.Offset)
 			}
 		} else if len(spans) > 0 {
@@ -83,7 +86,13 @@ func (v *View) Sum(k pops.Key, spans []Span, work []Work) (s Sum) {
 // outlasts the view's source.
 func (v *View) Unread(k pops.Key, span Span) iter.Seq[int64] {
 	gq := v.groupQueue(k.Queue(pops.FromTopic, span.ID))
+	kept := slices.Collect(v.keptUnread(gq, span.First))
 	return func(yield func(int64) bool) {
+		for _, at := range kept {
+			if !yield(at) {
+				return
+			}
+		}
 		for at := max(gq.Next, span.First); at < span.End; at++ {
 			if isUnread := !gq.Done[at] && gq.Jobs[at] == nil; isUnread && !yield(at) {
 				return
@@ -109,5 +118,26 @@ func (v *View) unread(k pops.Key, span Span) Queue {
 	for q.Unfinished < span.End && gq.Done[q.Unfinished] {
 		q.Unfinished++
 	}
+	for at := range v.keptUnread(gq, span.First) {
+		q.Kept, q.Unread, q.Unfinished = q.Kept+1, q.Unread+1, min(q.Unfinished, at)
+	}
 	return q
+}
+
+// KeptBefore returns the queue offset before which retention keeps the unread messages of a group.
+func (v *View) KeptBefore(k pops.Key, id int32) int64 {
+	return v.groupQueue(k.Queue(pops.FromTopic, id)).PendingBefore
+}
+
+// keptUnread yields those messages, as far as they lie before a queue offset.
+func (v *View) keptUnread(gq *pops.GroupQueue, before int64) iter.Seq[int64] {
+	first, _ := v.Bounds(gq.Topic, gq.ID)
+	first = max(first, v.Floor(gq.Topic, gq.ID))
+	return func(yield func(int64) bool) {
+		for at := range state.Offsets(v.Source, gq.Topic, gq.ID, max(first, gq.Next), min(before, gq.PendingBefore)) {
+			if isUnread := !gq.Done[at] && gq.Jobs[at] == nil; isUnread && !yield(at) {
+				return
+			}
+		}
+	}
 }

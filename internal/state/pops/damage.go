@@ -64,8 +64,8 @@ func (l Loss) mark() Mark {
 	return m
 }
 
-// RestoredMarks returns the marks which say that the groups have gone back. logEnd goes into their Deadline: once the log starts
-// there, they are not needed.
+// RestoredMarks returns the marks which say that the groups have gone back. logEnd goes into their Deadline: once the store has
+// nothing before it, they are not needed.
 func (s *State) RestoredMarks(logEnd int64) (marks []Mark) {
 	for _, l := range s.Lost {
 		marks = append(marks, l.mark())
@@ -200,7 +200,8 @@ func (s *State) Users(ctx context.Context, src Source) (map[Key]bool, error) {
 	for k, gq := range s.Queues {
 		users[k.Key] = users[k.Key] || gq.LastPop > 0 || len(gq.Jobs) > 0
 	}
-	for at, end := src.Bounds(names.JobsTopic, 0); at < end; at++ {
+	first, end := src.Bounds(names.JobsTopic, 0)
+	for at := range state.Offsets(src, names.JobsTopic, 0, first, end) {
 		r, err := state.Intact(src, names.JobsTopic, 0, at)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err

@@ -23,10 +23,10 @@ const (
 	FromRetryV2
 )
 
-// ParkingQueue is the queue of the retry topic to which retention moves open jobs. Only check points lead there.
+// ParkingQueue is the queue of the retry topic to which the retention of releases up to v0.5.0 has moved open jobs. Only check points lead there.
 const ParkingQueue = 1
 
-// IsParked reports whether a record of a retry topic is a job that retention has moved, rather than a retry of a pull consumer.
+// IsParked reports whether a record of a retry topic is a job of the ParkingQueue, rather than a retry of a pull consumer.
 func IsParked(r *commitlog.Record) bool {
 	return r.QueueID == ParkingQueue && bytes.IndexByte(message.Lookup(r.Properties, reserved.Owner), ' ') > 0
 }

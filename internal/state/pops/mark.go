@@ -21,7 +21,7 @@ const (
 	MarkPassed                              // the group's offset has reached Offset, which ends the marks before it
 	MarkReset                               // the group's offset was set from outside, which ends the marks of the queue's jobs
 	MarkRestored                            // the groups have gone back for a loss; see [State.RestoredMarks]
-	MarkPending                             // the unread messages before Offset may be lost jobs
+	MarkPending                             // the unread messages before Offset may be lost jobs, or have waited for an ordered one
 	MarkFailed                              // the held job waits for its retry
 	MarkEnded                               // the retries before Offset belong to a deleted group
 	MarkRedriven                            // the topic's dead letters before Offset were redriven
@@ -31,7 +31,7 @@ const (
 	MarkCancelled                           // the job was cancelled, which other records before it carry out; Tries is 0 for an unread message
 	MarkLetterRedriven                      // the dead letter at Offset was redriven alone
 	MarkLetterCancelled                     // the dead letter at Offset was cancelled
-	MarkLetterMoved                         // retention has written the dead letter at Offset again
+	MarkLetterMoved                         // an earlier release has written the dead letter at Offset again
 	MarkLost                                // the record at Offset is a [Loss] that only the writer of the mark could see
 )
 

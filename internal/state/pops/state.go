@@ -42,7 +42,7 @@ type GroupQueue struct {
 	Done          map[int64]bool // the finished jobs from Next on
 	Cancelled     OffsetSet      // those of Done that the group has never read
 	Limit         int64          // a dead process may have worked on the messages before it
-	PendingBefore int64          // the unread messages before it may be the jobs of a lost check point or mark
+	PendingBefore int64          // retention keeps the unread messages before it; see MarkPending
 	LastPop       int64          // ms: the latest time of a check point or an acknowledgement
 	Popped        int64          // kvStore shows that the group has received the messages before it, although its offset is lower; or 0
 	Rewound       bool           // the offset was set back while the group was closed
@@ -128,12 +128,17 @@ func (s *State) FinishedTimers() (sets [][]int64) {
 }
 
 // Records returns the records that the open jobs rest on: their check points with all acknowledgements, and the losses that await
-// their remedy.
-func (s *State) Records() (all []Range) {
+// their remedy. It adds each finished check point that could outlive an acknowledgement, and so bring a job back.
+//
+// That happens if it reaches the revive queue first, as it does by a second. Set timersMayMove unless [State.FinishedTimers] stay in place.
+func (s *State) Records(timersMayMove bool) (all []Range) {
 	for id, p := range s.pops {
 		gq := s.Queues[QueueKeyOf(id.Topic, id.Group, id.QueueID)]
 		isOpen := func(at int64) bool { return gq.Jobs[at] != nil && !gq.Jobs[at].Removed && !gq.Jobs[at].Gone }
-		if !slices.ContainsFunc(p.open, isOpen) {
+		isMoving := timersMayMove || p.first != notQueued
+		followsAck, mayOvertake := p.first < p.last, len(p.timers) > 0 && isMoving
+		mayOutliveAck := p.point != nil && len(p.acked) > 0 && (followsAck || mayOvertake)
+		if !mayOutliveAck && !slices.ContainsFunc(p.open, isOpen) {
 			continue
 		}
 		all = append(all, p.queued...)

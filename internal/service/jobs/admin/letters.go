@@ -92,7 +92,7 @@ func (h Letters) selectLetters(list []backlog.Copy, before int64, maxAge time.Du
 	return selected
 }
 
-// Name adds the dead letters that must stay.
+// Name adds the dead letters that must stay. Those who read their topic still see them, so all later letters stay too.
 func (h Letters) Name(ctx context.Context, d service.Deletion, live *service.Live) error {
 	if !h.Jobs.Store.KeepsLetters() {
 		return nil
@@ -101,7 +101,7 @@ func (h Letters) Name(ctx context.Context, d service.Deletion, live *service.Liv
 	for k, list := range found {
 		q := h.Jobs.Store.Reader().Queue(k.DeadLetters(), 0)
 		for _, c := range list {
-			live.AddOne(q, c.At, service.Counts{Jobs: 1})
+			live.Add(q, service.Need{From: c.At, To: c.At + 1, Each: service.Counts{Jobs: 1}, Served: true})
 		}
 	}
 	if d.Urgency == service.Forced {
@@ -110,17 +110,15 @@ func (h Letters) Name(ctx context.Context, d service.Deletion, live *service.Liv
 	return err
 }
 
-// Secure logs the dead letters that are about to go. No count shows them afterwards.
-func (h Letters) Secure(ctx context.Context, d service.Deletion) error {
+// BeginPass returns a function that logs the dead letters that the pass has taken. No count shows them afterwards.
+func (h Letters) BeginPass(ctx context.Context, d service.Deletion) (end func()) {
 	found, _ := h.lettersBefore(ctx, d.Before, 0) // Name reports a failure that matters
-	rd := h.Jobs.Store.Reader()
-	start, _ := rd.Bounds()
-	for k, list := range found {
-		kept, _ := rd.KeptOf(rd.Queue(k.DeadLetters(), 0))
-		list = slices.DeleteFunc(list, func(c backlog.Copy) bool { return c.Physical < start || kept.Has(c.At) })
-		if len(list) > 0 {
-			h.Jobs.Logger.Warn("retention deletes dead letters", "topic", k.Topic, "group", k.Name, "letters", len(list))
+	return func() {
+		for k, list := range found {
+			list = slices.DeleteFunc(list, func(c backlog.Copy) bool { return !hasExpired(h.Jobs, k, c) })
+			if len(list) > 0 {
+				h.Jobs.Logger.Warn("retention deletes dead letters", "topic", k.Topic, "group", k.Name, "letters", len(list))
+			}
 		}
 	}
-	return ctx.Err()
 }

@@ -82,9 +82,9 @@ func copyLetter(j *jobs.Joint, e *jobs.Edit, c backlog.Copy) error {
 		}
 	}
 	read.Rank = board.RankAt(g.Store.NextOffset(g.Topic, m.QueueID), c.First.At) // the end of its key
-	err = e.AddRetryCopy(&board.Job{Since: g.Store.Now()}, read, 0, 0)
+	err = e.AddRetryCopy(&board.Job{Since: g.Store.Now()}, read, 0)
 	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.SharesRetriesNow(g.Key) { // it has no room for more properties
-		err = e.AddCopy(read, *m, g.TopicOf(pops.FromRetry), 0, 0)
+		err = e.AddCopy(read, *m, g.TopicOf(pops.FromRetry), 0)
 	}
 	if errors.Is(err, commitlog.ErrMessageIllegal) {
 		return fmt.Errorf("%w; put it into its topic again, and trim it from the dead letters", err)

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
@@ -78,7 +79,10 @@ func recordFinishedRetries(e *jobs.Edit) {
 func moveQueue(e *jobs.Edit, m backlog.Move) {
 	g := e.Group
 	gq, next := g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: m.ID}), m.To
-	if !m.Skips {
+	keepsUnread := !m.Skips && gq.Next < min(m.First, gq.PendingBefore)
+	if keepsUnread {
+		next = gq.Next
+	} else if !m.Skips {
 		next = min(m.To, max(gq.Next, m.First))
 	}
 	var kept []*board.Job
@@ -86,7 +90,7 @@ func moveQueue(e *jobs.Edit, m backlog.Move) {
 	for _, j := range gq.SortedJobs() {
 		switch at := j.Offset; {
 		case j.HasPoint():
-		case m.Skips || at >= m.To:
+		case m.Ends(at):
 			e.Drop(j)
 		default:
 			kept = append(kept, j)
@@ -96,9 +100,12 @@ func moveQueue(e *jobs.Edit, m backlog.Move) {
 		}
 	}
 	e.Restart(gq, saved)
+	if keepsUnread {
+		e.KeepUnread(gq, gq.PendingBefore)
+	}
 	e.AddReset(gq, pops.Mark{Kind: pops.MarkMoved, Offset: saved, Since: g.Store.Now()})
 	e.Then(func() { gq.Next = max(gq.Next, min(next, m.End)) })
-	for at := saved; at < m.To; at++ {
+	for at := range state.Offsets(g.Source(), gq.Topic, gq.ID, saved, m.To) {
 		needNotComeAgain := at < next || gq.Done[at]
 		if gq.Jobs[at] == nil && needNotComeAgain {
 			e.MarkDone(gq, at)
@@ -108,9 +115,7 @@ func moveQueue(e *jobs.Edit, m backlog.Move) {
 		e.KeepCancelled(gq, m.To)
 	}
 	for _, j := range kept {
-		a := j.Until(j.Deadline)
-		a.LastError = g.LastErrors[j] // the restart has ended the mark that had it
-		e.Record(j, a)
+		e.RecordAgain(j)
 	}
 }
 

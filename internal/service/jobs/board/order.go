@@ -11,7 +11,7 @@ import (
 // There is one rule for order: a job waits while an older unfinished job has the same key.
 //
 // The jobs of a key form a line. A job's age is its rank, which comes from its original message and is stored in each copy. So it
-// does not matter where the job's record lies, or in which order retention moves records. Two things could hide an older job:
+// does not matter where the job's record lies. Two things could hide an older job:
 //
 //   - It is an unread retry copy. So an ordered group reads all of its copies before it hands anything out; see ../lineup.go.
 //   - It is an unread message of the topic. So a line is "ahead", and waits, until the group has read up to its oldest job.

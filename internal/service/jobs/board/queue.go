@@ -104,7 +104,7 @@ func ComparePositions(a, b *Job) int {
 func (gq *Queue) FirstReady() *Job {
 	for gq.Ready.Len() > 0 {
 		j := gq.Ready.First()
-		if j.State == Waiting && j.Line == nil && j.Queue == gq {
+		if j.State == Waiting && j.Line == nil {
 			return j
 		}
 		gq.Ready.Pop()

@@ -50,13 +50,10 @@ func (b *Board) NeedsCopy(j *Job) bool {
 	return !b.Order.isOwn()
 }
 
-// HasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, its check point or
-// a mark with a deadline shows that. Any group counts attempts by marks.
+// HasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, only its check point
+// shows that.
 func (b *Board) HasOwnKey(j *Job) bool {
-	switch {
-	case !b.IsOpen():
-		return j.HasKeyedPoint() || j.HasMark() && j.isRecorded()
-	case b.Order == Unordered:
+	if b.IsOpen() && b.Order == Unordered {
 		return false
 	}
 	isInOwnLine := j.Line != nil && b.Order.isOwn() // after an opening, a job gets its line only at the first round

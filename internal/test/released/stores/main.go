@@ -37,6 +37,8 @@ type recipe struct {
 
 	ordered bool // it has only the open jobs of ordered work queues
 	single  bool // it has only jobs in order by key and jobs that were changed one by one, and a backup
+
+	outlived bool // it has only jobs and a dead letter that have outlived their segments
 }
 
 func recipes() []recipe {
@@ -58,6 +60,7 @@ func recipes() []recipe {
 		{name: "features/ordered-killed", dialect: "5.3", ordered: true, killed: true},
 		{name: "features/4.9-format8-clean", dialect: "4.9", single: true},
 		{name: "features/5.3-format8-killed", dialect: "5.3", single: true, killed: true},
+		{name: "features/outlived-killed", dialect: "5.3", outlived: true, killed: true},
 	}
 }
 
@@ -99,6 +102,8 @@ func (r *recipe) follow(ctx context.Context, dir string) error {
 		return writeOrdered(ctx, r, dir)
 	case r.single:
 		return writeSingleJobs(ctx, r, dir)
+	case r.outlived:
+		return writeOutlived(ctx, r, dir)
 	default:
 		return write(ctx, r, dir)
 	}

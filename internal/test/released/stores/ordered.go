@@ -27,7 +27,7 @@ func writeOrdered(ctx context.Context, r *recipe, dir string) error {
 	}
 	ack := func(j *workqueue.Job) error { w.commit(ctx, j.AckIn); return nil }
 
-	// Retention moves the job "1" of a closed queue, after its time is over.
+	// The job "1" of a closed queue outlives its segment, after its time is over. Up to v0.5.0 it becomes a retry copy.
 	w.number(ctx, "Moved", 0, 2)
 	w.keep(w.settleInOrder(ctx, "Moved", true, ack, retry(time.Second)))
 	elapsed.Add(time.Minute.Milliseconds())

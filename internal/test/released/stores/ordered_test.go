@@ -28,7 +28,7 @@ func TestOrderedJobsOfEarlierReleasesGoOnInOrder(t *testing.T) {
 	}
 }
 
-// requireOrder finishes the jobs of writeOrdered, and a new one of each topic. With expire, retention moves them first.
+// requireOrder finishes the jobs of writeOrdered, and a new one of each topic. With expire, they lie in kept files by then.
 func requireOrder(t *testing.T, dir, release string, expire bool) {
 	time.Sleep(time.Until(time.UnixMilli(writtenAt).Add(2 * time.Minute)))
 	s, ordered := open(t, dir, nil), &workqueue.Options{Ordered: true}
