@@ -116,6 +116,9 @@ func (s *survey) findYoung(in *served) error {
 	if ageOf := s.Rules().TopicAge; err == nil && s.byTopic && ageOf != nil {
 		err = pass(ageOf(in.queue.Topic()), in.To)
 	}
+	if in.young < min(k.End(), in.To) { // the clock has gone back, if later segments seem older
+		s.aged = 0
+	}
 	if last := min(in.young, in.unread.Offset) - 1; err == nil && last >= in.From {
 		u, failure := rd.Unit(in.queue, last)
 		if failure != nil || !u.Valid() || u.IsFiller() {

@@ -220,6 +220,7 @@ func (p *plan) commit(ctx context.Context, run *expiry, list *kept.List) error {
 		err = agree()
 	}
 	deleted, failure := p.files.Kept.Tidy()
+	p.list = p.files.Kept.List() // after a failure, list may name a file that is deleted now
 	for _, f := range deleted {
 		p.recordDeleted(run, []string{layout.CommitLog + "/" + f.Name()}, f.Size())
 	}
