@@ -98,12 +98,14 @@ func (w *world) keepForWays(cuts bool) {
 	for _, way := range agreement.Ways() {
 		switch {
 		case way.Name == "recovery" && needsRecord, // it destroys the record at the cut, so it knows less than the others
-			way.Name == "recovery" && w.model.lostMarksFrom(s.Cut),               // it keeps their gap, so finished jobs come once more
-			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneList), // an import knows more: it goes by names
-			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
-			way.Name == "export" && w.model.hasLost(w.model.isRollback),          // only a consumer offset may still know the end, and that is state
-			follows(&way) && w.model.hasLost(isKeyed),                            // the protocol carries only the commit log, where those bytes are gone
-			way.Name == "why" && w.model.mayHaveTwinJobs():                       // it counts messages
+			way.Name == "recovery" && w.model.lostMarksFrom(s.Cut),                                 // it keeps their gap, so finished jobs come once more
+			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneList),                   // an import knows more: it goes by names
+			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,                          // it finds values in the commit log that a cut gave up
+			way.Name == "export" && w.model.hasLost(w.model.isRollback),                            // only a consumer offset may still know the end, and that is state
+			(way.Name == "repair" || way.Name == "cut-back") && s.Cut < w.model.kept.list.Boundary, // it refuses, and names the remedy
+			(follows(&way) || way.Name == "member") && w.model.kept.list.Boundary > w.model.start,  // a copy completes an interrupted pass
+			follows(&way) && w.model.hasLost(isKeyed),                                              // the protocol carries only the commit log, where those bytes are gone
+			way.Name == "why" && w.model.mayHaveTwinJobs():                                         // it counts messages
 			continue
 		}
 		drawn := len(live)%max(1, way.Cost) == 0

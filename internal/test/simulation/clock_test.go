@@ -174,7 +174,7 @@ func (w *world) leastAge() (age time.Duration) {
 }
 
 // checkExpiredByAge checks that a call has left no old segment, of those that were full at a time and a physical offset.
-func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.Expired, end, now int64) {
+func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.Expired, had holdings, end, now int64) {
 	next := w.model.start + w.shape.SegmentSize
 	if o.OlderThan == 0 || o.Files > 0 || done.Kept != (rocketstore.Owed{}) || done.KeptFor != "" || next >= end || !w.unharmed() || w.model.skipped {
 		return
@@ -186,9 +186,9 @@ func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.
 		return
 	}
 	keeps := func(r *record) bool {
-		return r.PhysicalOffset < next && (!w.isOld(r, o.OlderThan, now) || !w.isOld(cmp.Or(w.standIn(r, now), r), o.OlderThan, now))
+		return had.serves(r) && r.PhysicalOffset < next && (!w.isOld(r, o.OlderThan, now) || !w.isOld(cmp.Or(w.standIn(r, now), r), o.OlderThan, now))
 	}
-	if !slices.ContainsFunc(w.model.live(), keeps) {
+	if !slices.ContainsFunc(w.model.log, keeps) {
 		fail("Expire has left the old segment at %d", w.model.start)
 	}
 }

@@ -15,8 +15,12 @@
 // The model of timers is exact, because the log alone says what waits. The model of work queues knows only what workers have
 // seen, and from which point of the log the store must remember that.
 //
-// The log also says which messages are removed and which values hold. Each trim, each rolled value and each deleted segment
-// needs a call or a rule as its reason.
+// The log also says which messages are removed and which values hold. Each trim needs a call or a rule as its reason.
+//
+// Before the log, a record exists if the list of kept files names it. A message that consumers lose must be removed, aged or over
+// a limit, and nothing that was gone returns. Passes meet faults and full disks, and then must keep the disk within its bound.
+// Three seeds in 29 set NoKeptFiles: -sim.from=26 -sim.stride=29. One in 41 has a log with one age, nothing pending and nothing
+// removed: -sim.from=9 -sim.stride=41. Neither kind may ever have a kept file.
 //
 // The clock may be in 1970 or a year off until it is corrected, also across restarts. No message goes before its age, and
 // retention passes all wrong times once the clock is right.

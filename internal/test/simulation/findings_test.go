@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"math"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,8 +13,10 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -54,13 +58,18 @@ func (b *bench) put(topic string, changes ...func(*message.Message)) rocketstore
 	return must(b.Put(b.t.Context(), m))
 }
 
-// pass makes a pass delete the segments of all earlier records.
-func (b *bench) pass() {
-	_, end := b.Bounds()
+// leaveGarbage fills some segments with a topic, and deletes it.
+func (b *bench) leaveGarbage() {
 	for range 10 {
 		b.put("Garbage", func(m *message.Message) { m.Body = make([]byte, 1800) })
 	}
 	require.NoError(b.t, b.DeleteTopic(b.t.Context(), "Garbage"))
+}
+
+// pass makes a pass delete the segments of all earlier records.
+func (b *bench) pass() {
+	_, end := b.Bounds()
+	b.leaveGarbage()
 	require.GreaterOrEqual(b.t, must(b.Expire(b.t.Context(), rocketstore.ExpireOptions{})).LogStart, end)
 }
 
@@ -153,4 +162,45 @@ func withoutLast(l *kept.List) *kept.List {
 	q := l.Queues[name]
 	q.Runs = []kept.Run{q.Runs[0].Within(kept.Span{To: 1})}
 	return kept.NewList(l.Boundary, l.Files, map[names.Queue]kept.Queue{name: q})
+}
+
+func TestAKeptMessageOutlivesLaterSegmentsThatOnlySeemOld(t *testing.T) {
+	onBench(t, func(b *bench) {
+		var skew atomic.Int64
+		b.opts.Now = func() int64 { return time.Now().UnixMilli() + skew.Load() }
+		b.reopen()
+		b.put("Orders")
+		skew.Store(-day.Milliseconds())
+		b.pass()
+		for range 6 {
+			b.put("Audit", func(m *message.Message) { m.Body = make([]byte, 1800) })
+		}
+		skew.Store(0)
+		_, err := b.Expire(b.t.Context(), rocketstore.ExpireOptions{OlderThan: time.Hour})
+		require.NoError(b.t, err)
+		require.Equal(b.t, 1, b.count("Orders"))
+	})
+}
+
+func TestAPassWhoseListFailsDoesNotNameItsDeletedFile(t *testing.T) {
+	onBench(t, func(b *bench) {
+		d := &disk{power: crashfs.New(b.opts.FS), links: map[string]bool{}, removing: func(int64, []byte) {}}
+		b.opts.FS = d
+		b.reopen()
+		for range 8 {
+			b.put("Audit")
+		}
+		b.pass()
+		require.NoError(b.t, b.Trim(b.t.Context(), "Audit", 0, 6)) // so the next pass writes that file again
+		b.put("Orders")
+		b.leaveGarbage()
+		d.locked(func() {
+			d.fault = &fault{ops: []crashfs.Op{crashfs.OpRename}, folder: layout.KeptList, err: syscall.ENOMEM}
+		})
+		_, err := b.Expire(b.t.Context(), rocketstore.ExpireOptions{})
+		require.ErrorIs(b.t, err, syscall.ENOMEM)
+		require.Empty(b.t, (*assembly.Store)(b.Store).Kept().Absent())
+		b.pass()
+		require.Equal(b.t, []int{2, 1}, []int{b.count("Audit"), b.count("Orders")})
+	})
 }

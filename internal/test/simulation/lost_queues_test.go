@@ -170,8 +170,12 @@ func (w *world) forgetEnds(lost string, saved *ends.Table) {
 func TestAQueueThatKeepsOnlyAFileWithoutUnits(t *testing.T) {
 	const seed = 8302141
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	holdSegments := func(w *world) {
+		w.forbidsKept = true
+		w.put(w.drawMessage(delayed))
+	}
 	steps := []step{
-		{0, &operation{name: "put delayed", run: func(w *world) { w.put(w.drawMessage(delayed)) }}, 13117381723639480380},
+		{0, &operation{name: "put delayed", run: holdSegments}, 13117381723639480380},
 		{1, &operation{name: "expire timers", run: (*world).expireTimers}, 3880091277752241687},
 		{2, &operation{name: "lose queues", run: (*world).loseQueues}, 10267547533392218863},
 	}

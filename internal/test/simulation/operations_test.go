@@ -341,7 +341,7 @@ func (w *world) expireWith(o rocketstore.ExpireOptions) {
 		defer w.model.forcing.Store(w.model.forcing.Swap(o.Force || w.model.forcing.Load()))
 	}
 	w.observe()
-	end, now := w.model.end, w.now()
+	had, end, now := w.model.holdings, w.model.end, w.now()
 	w.expiring = o
 	var done rocketstore.Expired
 	isComplete := true
@@ -353,12 +353,15 @@ func (w *world) expireWith(o rocketstore.ExpireOptions) {
 			isComplete, err = false, nil
 		}
 		w.ok("Expire", err)
+		if done.Kept != (rocketstore.Owed{}) || done.KeptFor != "" {
+			w.say("kept %+v %.30s", done.Kept, done.KeptFor)
+		}
 		w.observe()
 	})
 	w.expiring = (rocketstore.ExpireOptions{})
 	if !o.DryRun && isComplete {
 		w.checkTrimmedByAge(end, now)
-		w.checkExpiredByAge(o, done, end, now)
+		w.checkExpiredByAge(o, done, had, end, now)
 	}
 }
 

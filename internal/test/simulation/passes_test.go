@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"cmp"
-	"fmt"
 	"runtime"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -274,7 +274,7 @@ func TestEveryCaseOfAPassIsReached(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	requireTraces(t, 1, slices.Concat(
 		combine([]string{"a kept file"}, " is ", []string{"written", "rewritten", "merged", "deleted"}),
-		combine([]string{"kill", "power cut"}, " at ", combine([]string{"write", "sync", "rename"}, " ", []string{"commitlog/kept"})),
+		combine([]string{"kill", "power cut"}, " at ", combine([]string{"write", "rename"}, " ", []string{"commitlog/kept"})),
 		[]string{"the disk is within its bound"},
 	))
 }
@@ -332,14 +332,16 @@ func TestAPassMayBeCutAtEachCallOfTheDisk(t *testing.T) {
 	for _, change := range []string{"deleted", "written", "rewritten"} {
 		require.Contains(t, last, "a kept file is "+change)
 	}
-	for _, f := range []fault{{death: killed}, {death: powerCut}, {err: syscall.EIO}, {err: syscall.ENOSPC, ops: grows, times: 3}} {
+	changes := slices.Concat(writesAndSyncs, grows, []crashfs.Op{crashfs.OpRemove}) // a death at a read leaves what one at the next change does
+	faults := []fault{{death: powerCut, ops: changes}, {death: killed, ops: changes}, {err: syscall.ENOSPC, ops: grows, times: 3}, {err: syscall.EIO}}
+	for _, f := range faults {
 		for struck := true; struck; f.skip++ {
 			trace, v := run(t, seed, passScript(func(w *world) { w.disk.locked(func() { w.disk.fault = new(f) }) }), nil)
 			text := strings.Join(trace, "\n")
-			require.Nil(t, v, fmt.Sprintf("%+v\n%s", f, text))
+			require.Nil(t, v, "%+v\n%s", f, text)
 			struck = strings.Contains(text, "FAULT")
 		}
-		t.Logf("%+v", f)
+		require.Greater(t, f.skip, 20, "%+v", f)
 	}
 }
 

@@ -70,7 +70,11 @@ func (w *world) damageAndRepair() {
 		w.remove(catalog.CacheFile) // with it, the lost entries would last for an unknown time
 	}
 	m.troubles, w.whole, w.offsite.edited = m.troubles+1, false, true
-	switch w.rng.IntN(4) {
+	way := w.rng.IntN(4)
+	if way == 1 && m.kept.list.Boundary > m.start { // the verb refuses a cut among the records of an interrupted pass
+		way = 0
+	}
+	switch way {
 	case 0:
 		w.repair("skip", func(fix *repair.Repair) (*repair.Journal, error) { return fix.Skip(w.ctx) })
 		m.lose(r)
