@@ -47,7 +47,8 @@ func (c *checker) checkKept(ctx context.Context, spans map[names.Queue]queueSpan
 	}
 	for q, k := range list.Queues {
 		c.countKeptLoss(q, k, lostRows)
-		if s := spans[q]; spans != nil {
+		s := spans[q]
+		if spans != nil {
 			s.first, s.end, s.logged = k.Lower(s.first), max(s.end, k.End()), s.logged || k.First < k.End()
 			spans[q] = s
 		}

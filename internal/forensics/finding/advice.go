@@ -210,8 +210,8 @@ var remedyByKind = map[Kind]remedy.Remedy{
 		"nothing; before RocketMQ takes the store over, run the verb convert"),
 	KeptLeftOver: byHand("no message needs these bytes", "nothing; the store deletes them by itself"),
 	BadKeptFile: byHand("the oldest messages are lost, or cannot be found by their id or key",
-		"stop the store and put the file back from a backup or another copy; without one, a damaged list is given up by moving commitlog/kept* away, "+
-			"and any other finding stays until retention has passed its messages"),
+		"stop the store and put the file back from a backup or another copy. Without one, leave the other kept files where they are: "+
+			"the store still serves those. Only if kept.list itself is lost, give them all up by moving commitlog/kept* away"),
 
 	BadCompactedRecord:  by("consumers of the compacted topic cannot read that message", remedy.RepairCompaction),
 	BadCompactedUnits:   by("RocketMQ misses messages of the compacted topic, or refuses to start", remedy.RepairCompaction),

@@ -227,7 +227,8 @@ func (s *survey) unit(u *read.QueueUnit) {
 func (s *survey) removals(ctx context.Context) error {
 	c, err := removal.ReadCatalog(ctx, s.dir, s.report)
 	for _, q := range s.queues {
-		if k := s.dir.KeptOf(q.Topic, q.QueueID); q.Units > 0 {
+		k := s.dir.KeptOf(q.Topic, q.QueueID)
+		if q.Units > 0 {
 			q.Min = k.Lower(q.Min)
 		} else {
 			q.Min, q.Max = k.Lower(k.End()), k.End()

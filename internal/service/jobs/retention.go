@@ -91,7 +91,8 @@ func (g *Group) name(live *service.Live) {
 		q := g.Store.Reader().Queue(gq.Topic, gq.ID)
 		for _, j := range slices.SortedFunc(g.openJobs(gq), board.ComparePositions) {
 			if !isUnrecordedBefore(j, g.fence.Load()) {
-				live.AddOne(q, j.Offset, oneJob)
+				isUnreadCopy := gq.From != pops.FromTopic && !j.HasPoint() && !j.HasMark()
+				live.Add(q, service.Need{From: j.Offset, To: j.Offset + 1, Each: oneJob, Served: isUnreadCopy})
 				continue
 			}
 			live.Pins = append(live.Pins, service.Pin{Physical: j.Physical, Counts: oneJob})
@@ -112,9 +113,10 @@ func (g *Group) name(live *service.Live) {
 	}
 }
 
-// isUnrecordedBefore reports whether a job lies before a physical offset, and only the group's offset leads to it.
+// isUnrecordedBefore reports whether a job of the topic lies before a physical offset, and only the group's offset leads to it.
+// A retry copy needs no record, because its queue may begin there.
 func isUnrecordedBefore(j *board.Job, physical int64) bool {
-	return j.Physical < physical && !j.HasPoint() && !j.HasMark()
+	return j.Queue.From == pops.FromTopic && j.Physical < physical && !j.HasPoint() && !j.HasMark()
 }
 
 // unread returns the queue offsets of the messages that retention keeps like jobs, although the group has not looked at them.

@@ -51,11 +51,15 @@ func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 		defer p.noteOvertaken(run)()
 		return p.preview(run)
 	}
-	if len(p.goes)+len(p.rewrites) == 0 && !p.changesList() {
+	fence := max(p.cutoff, s.aged, s.young)
+	if r.isFull() { // the holders may end work there that has found no room, even if no segment can go yet
+		fence = max(fence, wanted)
+	}
+	if len(p.goes)+len(p.rewrites) == 0 && !p.changesList() && (!r.isFull() || fence <= s.start) {
 		return nil
 	}
 	for _, h := range r.engine.Holders {
-		defer h.BeginPass(ctx, p.deletion(run, max(p.cutoff, s.aged, s.young)))()
+		defer h.BeginPass(ctx, p.deletion(run, fence))()
 	}
 	s.namedTo = -1
 	fenced, err := s.plan(ctx, run, p.cutoff)

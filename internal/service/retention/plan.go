@@ -17,13 +17,14 @@ import (
 type plan struct {
 	*survey
 	*liveSet
-	cutoff   int64                    // physical offset before which a limit takes the messages of consumers
-	list     *kept.List               // without what has died
-	goes     []mappedfile.SegmentInfo // the segments before the boundary
-	weights  []int64                  // about the bytes that each segment would add to a kept file
-	rewrites [][]kept.File            // each run of files becomes one
-	held     int64                    // the end of a segment that stays because nothing in it may be copied, or 0
-	frees    int64                    // about the bytes
+	cutoff      int64                    // physical offset before which a limit takes the messages of consumers
+	list        *kept.List               // without what has died
+	goes        []mappedfile.SegmentInfo // the segments before the boundary
+	weights     []int64                  // about the bytes that each segment would add to a kept file
+	rewrites    [][]kept.File            // each run of files becomes one
+	firstServed int64                    // physical offset of the first message in goes that consumers still need
+	held        int64                    // the end of a segment that only pending records keep, because they may not be copied; or 0
+	frees       int64                    // about the bytes
 }
 
 // choose returns the pass that meets the demand with the fewest messages, or else frees most. wanted is the physical offset before
@@ -88,7 +89,7 @@ func (s *survey) cutoffs() (ends []int64, least int) {
 
 // plan returns the best pass if a limit takes the messages before a physical offset.
 func (s *survey) plan(ctx context.Context, run *expiry, cutoff int64) (p *plan, err error) {
-	p = &plan{survey: s, cutoff: cutoff}
+	p = &plan{survey: s, cutoff: cutoff, firstServed: math.MaxInt64}
 	horizon := s.start
 	for _, f := range s.segments {
 		if s.endOf(f) <= max(cutoff, s.aged, s.reach) {
@@ -151,7 +152,9 @@ func (p *plan) chooseBoundary() {
 		isForced := p.force && end <= due
 		isHeld := p.pinned(f.Start, end) != service.Counts{} || live > 0 && !p.mayKeep
 		if isHeld && !isForced {
-			p.held = end
+			if end <= p.firstServed {
+				p.held = end
+			}
 			break
 		}
 		if isForced || end <= agreed {

@@ -48,6 +48,9 @@ func (p *plan) weigh(segments []mappedfile.SegmentInfo) ([]int64, error) {
 			if u.IsFiller() || i == len(segments) {
 				continue
 			}
+			if at >= p.queues[name].First {
+				p.firstServed = min(p.firstServed, u.PhysicalOffset)
+			}
 			weights[i] += n * kept.Overhead
 			bytes := n * min(max(0, int64(u.Size)), p.files.Log.SegmentSize())
 			if !names.IsLight(name.Topic) {

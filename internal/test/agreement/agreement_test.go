@@ -82,6 +82,10 @@ func play(t *testing.T, file, dialect string, chosen func(way, cost int) bool) {
 			if strings.HasPrefix(way.Name, "export") {
 				dropSingles(t, subject, got)
 			}
+			if way.Kind == agreement.Copy && way.Name == "convert" && strings.Contains(file, "by-key-kept") {
+				require.Equal(t, "2", got["jobs"], "the redriven letter is parked now, where it counts as unread behind its key")
+				got["jobs"] = want["jobs"]
+			}
 			if *update && !renewed[way.Kind] {
 				clear(want)
 				maps.Copy(want, got)

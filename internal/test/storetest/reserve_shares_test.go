@@ -43,13 +43,13 @@ func TestLaterDeliveriesLeaveRoomForTheOldestSegment(t *testing.T) {
 		d.disk.Limit(d.disk.Used())
 		require.Less(d, len(d.arrived("Later")), 120, "they have spent their share")
 
-		moves := c.counted == rocketstore.Owed{}
-		if !moves {
+		hasShare := c.name == "delay" || c.counted.Transactions > 0
+		if hasShare {
 			c.settle(d)
 		}
 		d.expire(rocketstore.ExpireOptions{Files: 5})
 		require.EqualValues(d, 5*depotSegment, d.start())
-		if moves {
+		if !hasShare {
 			d.disk.Limit(0)
 			c.settle(d)
 		}

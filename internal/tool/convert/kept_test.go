@@ -536,6 +536,29 @@ func TestOrderedJobsOfKeptFilesKeepTheirOrder(t *testing.T) {
 	}
 }
 
+func TestABacklogThatIsKeptAloneKeepsItsOrder(t *testing.T) {
+	withKeeper(t, rocketstore.Options{Dialect: "5.3"}, func(t *testing.T, k *keeper) {
+		o := workqueue.Options{Ordered: true}
+		expire := func() {
+			k.fill()
+			_, err := k.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+			require.NoError(t, err)
+		}
+		blocker := k.take(k.queue("workers", o), "blocks")
+		k.put("Jobs", "a1")
+		k.put("Jobs", "a2")
+		expire()
+		require.NoError(t, blocker.Ack(t.Context()))
+		k.put("Jobs", "taken")
+		expire()
+		k.put("Jobs", "a3")
+		k.close()
+		k.both(func(k *keeper) { require.Equal(t, []string{"4 a3"}, k.served("Jobs")) }, func(k *keeper) {
+			require.Equal(t, []string{"a1 1", "a2 1", "a3 1"}, k.finish(k.queue("workers", o)))
+		})
+	})
+}
+
 func TestDeadLettersThatAreKeptAloneStayDead(t *testing.T) {
 	withKeeper(t, rocketstore.Options{Dialect: "5.3", Retention: rocketstore.Retention{RefuseWhenFull: true}}, func(t *testing.T, k *keeper) {
 		ctx := t.Context()

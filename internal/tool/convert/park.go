@@ -25,6 +25,7 @@ func (c *conversion) parkJobs(log *logWriter, add func(*message.Message) error) 
 	for _, key := range slices.SortedFunc(maps.Keys(c.jobs.Queues), pops.GroupQueueKey.Compare) {
 		gq, topic := c.jobs.Queues[key], key.StoredTopic()
 		first := c.kept.Queues[names.Queue{Topic: topic, ID: gq.ID}].First
+		c.addBacklog(gq)
 		for _, at := range slices.Sorted(maps.Keys(gq.Jobs)) {
 			j := gq.Jobs[at]
 			if j.Removed || j.Gone || j.Physical >= c.logStart || at >= first {
@@ -32,6 +33,7 @@ func (c *conversion) parkJobs(log *logWriter, add func(*message.Message) error) 
 			}
 			r, err := src.Record(topic, gq.ID, at)
 			if r != nil {
+				j.Since, j.Deadline = cmp.Or(j.Since, r.StoreTimestamp), cmp.Or(j.Deadline, r.StoreTimestamp) // a backlog is due at once
 				err = c.park(gq, j, r, log, add)
 			}
 			if r == nil || err != nil {
@@ -44,6 +46,18 @@ func (c *conversion) parkJobs(log *logWriter, add func(*message.Message) error) 
 		c.notef("open jobs moved from kept files to the retry topics of their groups, with their deadlines: %d", parked)
 	}
 	return nil
+}
+
+// addBacklog makes waiting jobs of the hidden messages that have stayed for a group, because they once waited for an ordered job.
+func (c *conversion) addBacklog(gq *pops.GroupQueue) {
+	k := c.kept.Queues[names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}]
+	for _, run := range k.Runs {
+		for at := max(run.From, gq.Next); at < min(run.To, k.First, gq.PendingBefore); at++ {
+			if gq.Jobs[at] == nil && !gq.IsDone(at) {
+				gq.Jobs[at] = &pops.Job{Offset: at, Marked: true, Recorded: true, Failed: true}
+			}
+		}
+	}
 }
 
 // park adds the copy of a job and its check point, and ends the job in its old place.
