@@ -94,6 +94,7 @@ type Live struct {
 	// Notes is a queue whose records say what has become of earlier ones. From NotesFrom on, they stay if anything else does.
 	Notes     *consumequeue.Queue
 	NotesFrom int64
+	NotesVoid []int64 // in order; they must not outlive the removal that has ended them
 }
 
 // Need is a range of queue offsets.

@@ -78,7 +78,7 @@ func (s *Service) Name(ctx context.Context, d service.Deletion, live *service.Li
 	for _, g := range groups {
 		g.name(live)
 	}
-	live.Notes, live.NotesFrom = rd.Queue(names.JobsTopic, 0), pops.Journal(s.Source()).From
+	live.Notes, live.NotesFrom, live.NotesVoid = rd.Queue(names.JobsTopic, 0), pops.Journal(s.Source()).From, found.Void
 	return err
 }
 

@@ -108,7 +108,14 @@ func (s *survey) plan(ctx context.Context, run *expiry, cutoff int64) (p *plan, 
 		return nil, err
 	}
 	if notes := s.live.Notes; notes != nil {
-		p.add(notes, kept.Span{From: s.live.NotesFrom, To: math.MaxInt64}, false)
+		from := s.live.NotesFrom
+		for _, void := range s.live.NotesVoid {
+			if from < void {
+				p.add(notes, kept.Span{From: from, To: void}, false)
+			}
+			from = max(from, void+1)
+		}
+		p.add(notes, kept.Span{From: from, To: math.MaxInt64}, false)
 	}
 	if p.list, err = s.files.Kept.Narrow(p.queues, s.start); err != nil {
 		return nil, err

@@ -225,6 +225,10 @@ func (r *Reader) addMarks(record *commitlog.Record) error {
 	}
 	physical := record.PhysicalOffset
 	deleted := physical < r.src.DeletedAt(k.Topic)
+	outlivesTopic := func(m Mark) bool { return m.Kind == MarkRestored || m.isAboutLetters() }
+	if deleted && !slices.ContainsFunc(marks, outlivesTopic) {
+		r.state.Void = append(r.state.Void, record.QueueOffset)
+	}
 	for _, m := range marks {
 		switch {
 		case m.Kind == MarkRestored:

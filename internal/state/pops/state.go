@@ -26,6 +26,8 @@ type State struct {
 	Restored []Mark
 	// Unreadable lists all records that could not be used, and the file of ordered pops if it is damaged.
 	Unreadable []error
+	// Void lists the queue offsets of the records of marks that the deletion of their topic has ended, in order.
+	Void []int64
 
 	pops    map[revive.Pop]*pop
 	ranges  []Range // of the revive queues
