@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -231,6 +232,12 @@ func numbers(records []*record) (list []string) {
 func (m *model) print(to io.Writer) {
 	for _, r := range m.log {
 		fmt.Fprintf(to, "%8d #%d %.30s/%d offset %d %q\n", r.PhysicalOffset, r.Flag, r.Topic, r.QueueID, r.QueueOffset, entriesOf(r))
+		if batchlog.IsTrailer(r) {
+			fmt.Fprintf(to, "         offsets %v\n", must(batchlog.DecodeTrailer(r.Body)).Offsets)
+		} else if string(r.Topic) == names.JobsTopic {
+			k, marks, _ := popstate.DecodeMarks(r.Body)
+			fmt.Fprintf(to, "         marks of %v: %+v\n", k, marks)
+		}
 	}
 }
 

@@ -234,7 +234,10 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 }
 
 // passMeetings takes the seed of each new finding.
-var passMeetings = map[uint64]string{}
+var passMeetings = map[uint64]string{
+	443: "the marks of a work queue are kept, and the deletion of their topic leaves the log",
+	668: "the same, and the group has no offset in that queue",
+}
 
 // isOlder reports whether a seed was pinned before passOperations. It keeps its history.
 func isOlder(seed uint64) bool { return rareMeetings[seed]+earlyMeetings[seed]+endMeetings[seed] != "" }
