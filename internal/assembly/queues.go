@@ -142,7 +142,8 @@ func (s *Store) InLog(q *consumequeue.Queue) (first, end int64) {
 func (s *Store) unremoved(q *consumequeue.Queue) (first, end int64) {
 	first, end = s.dispatch.Visibility.Bounds(q)
 	if _, isKept := s.reader.KeptOf(q); isKept { // damage may have shortened the queue
-		end = max(end, s.reader.FirstInLog(q))
+		inLog := s.reader.FirstInLog(q)
+		first, end = max(first, inLog), max(end, inLog)
 	}
 	return s.withKept(q, first), end
 }

@@ -237,6 +237,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 var passMeetings = map[uint64]string{
 	443: "the marks of a work queue are kept, and the deletion of their topic leaves the log",
 	668: "the same, and the group has no offset in that queue",
+	907: "a queue has lost its files, and its kept records stay only for a service",
 }
 
 // isOlder reports whether a seed was pinned before passOperations. It keeps its history.
