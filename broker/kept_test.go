@@ -59,7 +59,7 @@ func TestAdminRequestsFindKeptMessages(t *testing.T) {
 			require.Equal(t, "1", ask(remoting.GetMinOffset).Get("offset"))
 			require.Equal(t, "5", ask(remoting.GetMaxOffset).Get("offset"))
 			require.Equal(t, "2", ask(remoting.SearchOffsetByTimestamp, remoting.Int("timestamp", times[2])).Get("offset"))
-			require.Equal(t, fmt.Sprint(times[1]), ask(remoting.GetEarliestStoreTime).Get("timestamp"))
+			require.Equal(t, strconv.FormatInt(times[1], 10), ask(remoting.GetEarliestStoreTime).Get("timestamp"))
 			require.Contains(t, p.body(remoting.GetBrokerRuntimeInfo), fmt.Sprintf(`"earliestMessageTimeStamp":"%d"`, times[1]))
 			require.Equal(t, []string{"3", "2", "1"}, bodies(t, p.ask(remoting.QueryMessage, keyFields("T", "k", 64, 0, 1<<62)...)))
 			require.Equal(t, []string{"2"}, bodies(t, p.ask(remoting.QueryMessage, keyFields("T", "k", 64, times[2], times[2])...)))

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -53,7 +54,7 @@ func newSparseStore(t *testing.T, keeps bool) *sparseStore {
 		res := put("Audit", fmt.Sprintf("line-%02d", i), "KEYS", fmt.Sprintf("user-%02d all", i), "UNIQ_KEY", fmt.Sprintf("AB%02d", i), "TAGS", "red")
 		k.ids = append(k.ids, res.MessageID())
 	}
-	put("Later", "t", "KEYS", "a-timer", "TIMER_DELIVER_MS", fmt.Sprint(time.Now().Add(24*time.Hour).UnixMilli()))
+	put("Later", "t", "KEYS", "a-timer", "TIMER_DELIVER_MS", strconv.FormatInt(time.Now().Add(24*time.Hour).UnixMilli(), 10))
 	put("Later", "d", "KEYS", "a-delay", "DELAY", "18")
 	put("Later", "h", "KEYS", "a-half", "TRAN_MSG", "true", "PGROUP", "shop")
 	put("Jobs", "j", "KEYS", "a-job")

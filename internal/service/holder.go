@@ -128,7 +128,7 @@ func (l *Live) Add(q *consumequeue.Queue, n Need) {
 
 // AddOne adds the record at a queue offset.
 func (l *Live) AddOne(q *consumequeue.Queue, at int64, is Counts) {
-	l.Add(q, Need{Span: kept.Span{From: at, To: at + 1}, Each: is})
+	l.Add(q, Need{From: at, To: at + 1, Each: is})
 }
 
 // NeedsNothing gives a holder that embeds it the methods for which it has no work.

@@ -365,11 +365,12 @@ func (s *site) lettersInBucket() (letters string) {
 	require.NoError(s.t, err)
 	d, err := read.Open(log)
 	require.NoError(s.t, err)
+	var firsts []byte
 	for r, err := range d.Narrow(&pushdown.Query{Topic: pushdown.Named("Orders")}).Log(s.ctx, read.LogRange{}, finding.Ignore) {
 		require.NoError(s.t, err)
-		letters += string(r.Body[:1])
+		firsts = append(firsts, r.Body[0])
 	}
-	return letters
+	return string(firsts)
 }
 
 func (s *site) uploadInPacksOf(size int64) {

@@ -34,10 +34,10 @@ func (d *Dir) Missed(offsets *config.ConsumerOffsets, floor func(names.Queue) in
 // firstInLog returns the queue offset of a queue's first message from a physical offset on. Its file may still have earlier units.
 func (d *Dir) firstInLog(q names.Queue, start int64) (int64, error) {
 	units, first, end, err := d.OpenQueue(q.Topic, q.ID)
-	defer units.Close()
 	if err != nil {
 		return 0, err
 	}
+	defer units.Close()
 	n := sort.Search(int(end-first), func(i int) bool {
 		u, _, failure := units.Unit(first + int64(i))
 		err = cmp.Or(err, failure)

@@ -74,7 +74,7 @@ func (e *Engine) nameUnreadable(q *consumequeue.Queue, live *service.Live) error
 			return err
 		}
 		if h, ok := set.from(number); ok && h.Number == number {
-			live.Pins = append(live.Pins, service.Pin{Physical: stray.Holds, Counts: service.Counts{Transactions: 1}})
+			live.Pins = append(live.Pins, service.Pin{Physical: stray.Holds, Transactions: 1})
 		}
 	}
 	return nil

@@ -73,7 +73,7 @@ func (s *Service) Name(ctx context.Context, d service.Deletion, live *service.Li
 		add(r, service.Need{})
 	}
 	for gq, j := range found.State.Open() { // a worker may have finished it, but a crash would take that back
-		add(pops.Range{Queue: names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}, From: j.Offset, To: j.Offset + 1}, service.Need{})
+		add(pops.Range{Topic: gq.StoredTopic(), ID: gq.ID, From: j.Offset, To: j.Offset + 1}, service.Need{})
 	}
 	for _, g := range groups {
 		g.name(live)

@@ -71,7 +71,7 @@ func Pin(rd *reader.Reader, physical int64, d service.Deletion, live *service.Li
 	_, v, err := rd.Read(physical)
 	v.Release()
 	if err == nil || errors.Is(err, reader.ErrNotMended) {
-		live.Pins = append(live.Pins, service.Pin{Physical: physical, Counts: service.Counts{Transactions: 1}})
+		live.Pins = append(live.Pins, service.Pin{Physical: physical, Transactions: 1})
 	} else if !reader.IsGone(err) {
 		return err
 	}

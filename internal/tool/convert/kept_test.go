@@ -360,7 +360,7 @@ func TestWhatWaitsInKeptFilesArrivesOnceAcrossGapsOfBillions(t *testing.T) {
 				k.put("Timed", "new", k.timed(2*day))
 				k.put("Delayed", "third", delayed(2))
 				k.put("Paid", "open-too", prepared)
-				require.EqualValues(t, 5e9, k.sent["third"].QueueOffset)
+				require.Equal(t, int64(5e9), k.sent["third"].QueueOffset)
 				k.end("ended-later", true)
 				k.end("rolled-back", false)
 				require.NoError(t, errors.Join(k.commitOnce("new"), k.CancelTimer(ctx, k.sent["cancelled"].PhysicalOffset), k.DeleteTopic(ctx, "Gone")))
