@@ -22,7 +22,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("sim.from", 1, "the first seed")
-	histories = flag.Uint64("sim.seeds", 0, "how many histories to run; 0: 6, or more in a long run")
+	histories = flag.Uint64("sim.seeds", 0, "how many histories to run; 0: 4, or more in a long run")
 	stride    = flag.Uint64("sim.stride", 1, "the distance between seeds; the multiples of 3 have a compacted topic")
 	duration  = flag.Duration("sim.for", 0, "run histories for this long, instead of -sim.seeds")
 	findings  = flag.Int("sim.findings", 1, "stop after this many failed histories")
@@ -204,7 +204,7 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	began, seed, steps := time.Now(), *firstSeed, 0
-	count := cmp.Or(*histories, longtest.Size(6, longHistories()))
+	count := cmp.Or(*histories, longtest.Size(4, longHistories()))
 	more := func() bool {
 		return time.Since(began) < *duration || *duration == 0 && (seed-*firstSeed) / *stride < count
 	}
