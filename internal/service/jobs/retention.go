@@ -156,10 +156,14 @@ func (g *Group) isHeldUp(gq *board.Queue) bool {
 func (s *Service) BeginPass(ctx context.Context, d service.Deletion) (end func()) {
 	s.fence.Store(d.Before)
 	s.passing.Store(true)
+	acksBefore := d.Before
+	if start, _ := s.Store.Reader().Bounds(); d.Tight { // the reserve must go to the jobs that free a segment
+		acksBefore = min(acksBefore, start+s.Store.Reader().SegmentSize())
+	}
 	s.Complain(s.Turn.Do(ctx, func() (err error) {
 		if t := s.table.Load(); t != nil && s.mayWrite() && d.Before > 0 {
 			for _, g := range t.all() {
-				err = cmp.Or(err, g.Exclusively(ctx, func() error { return g.recordBefore(ctx, d.Before) }))
+				err = cmp.Or(err, g.Exclusively(ctx, func() error { return g.recordBefore(ctx, d.Before, acksBefore) }))
 			}
 		}
 		return err
@@ -180,10 +184,10 @@ func (s *Service) endFinishedTimers(ctx context.Context) error {
 	return s.Store.EndTimers(ctx, found.FinishedTimers())
 }
 
-// recordBefore stores the jobs before a physical offset that the log lacks, and the acknowledgements there that have found no room.
+// recordBefore stores the jobs before a physical offset that the log lacks, and the acknowledgements before another that have found no room.
 // The messages behind a blocked job get a mark, so that they stay until they are read. The caller has the group exclusively.
-func (g *Group) recordBefore(ctx context.Context, before int64) error {
-	refused := g.SelectJobs(func(j *board.Job) bool { return j.State == board.Refused && j.Physical < before })
+func (g *Group) recordBefore(ctx context.Context, before, acksBefore int64) error {
+	refused := g.SelectJobs(func(j *board.Job) bool { return j.State == board.Refused && j.Physical < acksBefore })
 	err := g.editEach(ctx, refused, (*Edit).finish)
 	if err := g.followResets(ctx); err != nil {
 		return err

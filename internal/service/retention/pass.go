@@ -52,10 +52,11 @@ func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 		return p.preview(run)
 	}
 	fence := max(p.cutoff, s.aged, s.young)
-	if r.isFull() { // the holders may end work there that has found no room, even if no segment can go yet
+	insists := r.isFull() || run.asked
+	if insists { // the holders may end work there that has found no room, even if no segment can go yet
 		fence = max(fence, wanted)
 	}
-	if len(p.goes)+len(p.rewrites) == 0 && !p.changesList() && (!r.isFull() || fence <= s.start) {
+	if len(p.goes)+len(p.rewrites) == 0 && !p.changesList() && (!insists || fence <= s.start) {
 		return nil
 	}
 	for _, h := range r.engine.Holders {

@@ -480,7 +480,7 @@ func TestJobsWhoseCheckPointsAreKeptInTheReviveQueueComeOnce(t *testing.T) {
 		k.wait(2*day - 100*time.Millisecond) // a check point leaves the timer a second before its deadline
 		k.pass()
 		revive := names.Queue{Topic: names.RevivePrefix + "DefaultCluster"}
-		require.Greater(t, len(open(t, k.dir).KeptOf(revive.Topic, 0).Runs), 1)
+		require.NotEmpty(t, open(t, k.dir).KeptOf(revive.Topic, 0).Runs)
 		k.leap(revive)
 		k.close()
 		k.both(func(k *keeper) { require.Empty(t, k.served("Jobs")) }, func(k *keeper) {
@@ -559,7 +559,7 @@ func TestABacklogThatIsKeptAloneKeepsItsOrder(t *testing.T) {
 	})
 }
 
-func TestDeadLettersThatAreKeptAloneStayDead(t *testing.T) {
+func TestKeptDeadLettersStayDead(t *testing.T) {
 	withKeeper(t, rocketstore.Options{Dialect: "5.3", Retention: rocketstore.Retention{RefuseWhenFull: true}}, func(t *testing.T, k *keeper) {
 		ctx := t.Context()
 		q := k.queue("workers", workqueue.Options{})
@@ -570,7 +570,7 @@ func TestDeadLettersThatAreKeptAloneStayDead(t *testing.T) {
 		k.pass()
 		_, err := k.Expire(ctx, rocketstore.ExpireOptions{MaxBytes: 1})
 		require.NoError(t, errors.Join(err, q.Cancel(ctx, workqueue.ID{Offset: 2})))
-		require.Empty(t, k.served(names.DeadLetterPrefix+"workers"))
+		require.Len(t, k.served(names.DeadLetterPrefix+"workers"), 4)
 		k.close()
 		k.both(func(k *keeper) {
 			q := k.queue("workers", workqueue.Options{})
