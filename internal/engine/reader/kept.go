@@ -123,11 +123,11 @@ func (rd *Reader) NextUnit(q *consumequeue.Queue, from, to int64) (int64, consum
 // MinFor is [consumequeue.Queue.MinFor] with the kept messages.
 func (rd *Reader) MinFor(q *consumequeue.Queue, physical int64) (int64, error) {
 	at, err := q.MinFor(physical)
-	if start, _ := rd.log.Bounds(); err != nil || physical >= start {
+	if _, ok := rd.KeptOf(q); err != nil || !ok {
 		return at, err
 	}
-	if _, ok := rd.KeptOf(q); !ok {
-		return at, nil
+	if start, _ := rd.log.Bounds(); physical >= start { // the queue may have lost its files
+		return max(at, rd.FirstInLog(q)), nil
 	}
 	found, err := rd.kept.Seek(NameOf(q), physical)
 	return min(at, found), err

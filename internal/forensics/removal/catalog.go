@@ -37,6 +37,7 @@ type Catalog struct {
 	ends     derive.NextOffsets // the saved ends, by topic
 	floors   map[string]map[int32]int64
 	archived map[archived.Name]catalog.ArchiveFloor
+	archives *archived.Set // closed; nil until it is needed
 }
 
 // ReadCatalog reads the catalog as an opening would. It reports the damage that it meets. Even after an error, the result holds
@@ -182,7 +183,10 @@ func (c *Catalog) floorOf(topic string, id int32) (int64, error) {
 // RemovalOf returns the entry that has removed a record, if there is one. The record may come from an archive.
 func (c *Catalog) RemovalOf(r *commitlog.Record) (catalog.Entry, bool) {
 	if r.PhysicalOffset >= 0 || c.Last.Next == 0 {
-		return c.Table.RemovalOf(r)
+		if e, removed := c.Table.RemovalOf(r); removed {
+			return e, true
+		}
+		return c.ImpliedTrim(r)
 	}
 	floor, known := c.archived[archived.Name{Topic: string(r.Topic), QueueID: r.QueueID}] // in this form, the lookup allocates nothing
 	if !known {
@@ -191,8 +195,33 @@ func (c *Catalog) RemovalOf(r *commitlog.Record) (catalog.Entry, bool) {
 	return floor.By, r.QueueOffset < floor.Before
 }
 
+// ImpliedTrim returns a trim that lies right after a kept record, if only its other queues still have it. A record and its light
+// queues share one copy, and the catalog forgets a removal once the list of the kept files shows its effect.
+func (c *Catalog) ImpliedTrim(r *commitlog.Record) (_ catalog.Entry, ok bool) {
+	if r.PhysicalOffset < 0 || r.PhysicalOffset >= c.LogStart || !r.SysFlag.Queued() {
+		return catalog.Entry{}, false
+	}
+	topic := string(r.Topic)
+	runs := c.dir.KeptOf(topic, r.QueueID).Runs
+	if len(runs) > 0 && runs[0].From <= r.QueueOffset || c.isCompacted(topic) {
+		return catalog.Entry{}, false
+	}
+	return catalog.Entry{Kind: catalog.Trim, Name: topic, QueueID: r.QueueID, Before: r.QueueOffset + 1, At: r.PhysicalOffset + 1}, true
+}
+
+func (c *Catalog) isCompacted(topic string) bool {
+	if c.archives == nil {
+		c.archives = c.dir.Archives()
+		c.archives.Close()
+	}
+	return c.archives.IsCompacted(topic)
+}
+
 // DescribeRemoval describes the result of [Catalog.RemovalOf], or returns "".
 func (c *Catalog) DescribeRemoval(r *commitlog.Record) string {
+	if _, ok := c.ImpliedTrim(r); ok {
+		return "removed from this queue; another queue keeps the record"
+	}
 	if e, ok := c.RemovalOf(r); ok {
 		return fmt.Sprintf("removed by the record at %d: %v", e.At, e)
 	}

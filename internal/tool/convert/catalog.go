@@ -40,7 +40,7 @@ func (c *conversion) compareCatalogs(ctx context.Context) error {
 		if err = cmp.Or(err, failed); err != nil {
 			return err
 		}
-		removal, was := source.RemovalOf(&old.Record)
+		removal, was := source.Table.RemovalOf(&old.Record)
 		switch deletion, is := result.RemovalOf(&now.Record); {
 		case was && !is:
 			c.lostf("%v: its messages are served again", removal)

@@ -51,7 +51,7 @@ func (q *archivedQueue) before(other *archivedQueue) bool {
 // An export begins with the entries that have outlived their records. They remove none of its messages, whatever the times say.
 func (q *archivedQueue) isOlderThan(r *Record) bool {
 	next := &q.runs[0]
-	isOutlived := catalog.Is(&r.Record) && r.StoreHost.Addr.IsUnspecified() && r.StoreHost.Port == 0 // see Exporter.writeOutlived
+	isOutlived := catalog.Is(&r.Record) && r.StoreHost.Addr.IsUnspecified() && r.StoreHost.Port == 0 // see outlivedRecord
 	if isOutlived && r.inFile < next.from {
 		return false
 	}

@@ -162,7 +162,37 @@ func (x *Exporter) Write(ctx context.Context, r *read.LogRecord) (err error) {
 	if err != nil {
 		return err
 	}
-	return x.w.Write(r, marks)
+	if err := x.w.Write(r, marks); err != nil {
+		return err
+	}
+	return x.writeImpliedTrims(r)
+}
+
+// writeImpliedTrims follows a kept record that only some of its queues still have. An import would put it into all.
+func (x *Exporter) writeImpliedTrims(r *read.LogRecord) error {
+	if !read.IsKept(r) || x.o.WithRemoved {
+		return nil
+	}
+	var trims []catalog.Entry
+	add := func(in *commitlog.Record) {
+		if e, ok := x.removals.ImpliedTrim(in); ok {
+			trims = append(trims, e)
+		}
+	}
+	add(&r.Record)
+	derive.LightClaims(&r.Record, func(queue []byte, offset int64) { add(new(derive.AsClaim(&r.Record, queue, offset))) })
+	if len(trims) == 0 {
+		return nil
+	}
+	made := outlivedRecord(trims[0].At, r.StoreTimestamp)
+	return x.w.writeBytes(&made.Record, read.WithPlainBody(&made.Record, catalog.AppendBody(nil, trims)), Marks{})
+}
+
+// outlivedRecord returns a record of the catalog for entries whose own record is gone. Import knows it by its lack of a store host.
+func outlivedRecord(physical, time int64) *read.LogRecord {
+	return &read.LogRecord{
+		Magic: commitlog.MagicV1, Topic: []byte(names.CatalogTopic), PhysicalOffset: physical, BornTimestamp: time, StoreTimestamp: time,
+	}
 }
 
 // leaveOut omits a removed message. A transaction that it has ended stays ended.
@@ -209,7 +239,7 @@ func (x *Exporter) needsTimerState(r *read.LogRecord) bool {
 // could then bring back a removed copy.
 func (x *Exporter) isTargetTrimmed(r *read.LogRecord) bool {
 	t, _ := timerindex.Parse(&r.Record)
-	e, removed := x.removals.RemovalOf(&commitlog.Record{Topic: t.Topic, QueueID: t.QueueID, PhysicalOffset: r.PhysicalOffset})
+	e, removed := x.removals.Table.RemovalOf(&commitlog.Record{Topic: t.Topic, QueueID: t.QueueID, PhysicalOffset: r.PhysicalOffset})
 	return removed && e.Kind == catalog.Trim
 }
 
@@ -252,7 +282,6 @@ func (x *Exporter) queueEnds(e catalog.Entry) (trims []catalog.Entry) {
 }
 
 // writeOutlived makes records for the entries whose own records are gone: retention, damage or a cut has taken them.
-// Import knows such a record by its lack of a store host.
 func (x *Exporter) writeOutlived(ctx context.Context) error {
 	var first read.LogRecord
 	for r, err := range x.dir.Log(ctx, read.LogRange{}, func(finding.Finding) {}) {
@@ -284,11 +313,7 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 		}
 	}
 	for _, at := range slices.Sorted(maps.Keys(byRecord)) {
-		r := read.LogRecord{
-			Magic: commitlog.MagicV1, Topic: []byte(names.CatalogTopic), PhysicalOffset: at,
-			BornTimestamp: first.StoreTimestamp, StoreTimestamp: first.StoreTimestamp,
-		}
-		if err := x.writeEntries(&r, byRecord[at]); err != nil && !errors.Is(err, ErrLeftOut) {
+		if err := x.writeEntries(outlivedRecord(at, first.StoreTimestamp), byRecord[at]); err != nil && !errors.Is(err, ErrLeftOut) {
 			return err
 		}
 	}
