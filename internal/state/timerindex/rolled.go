@@ -6,8 +6,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state"
 )
 
-// rolledRun is a range of consecutive rolled timers with rising origins. Retention rolls timers in the order of the log, so
-// runs are long, and a search within one reads the records instead of memory.
+// rolledRun is a range of consecutive rolled timers with rising origins. Releases up to v0.5.0 rolled timers in the order
+// of the log, so runs are long, and a search within one reads the records instead of memory.
 type rolledRun struct {
 	From, To  int64 // queue offsets
 	Low, High int64 // the first and the last origin

@@ -3,11 +3,13 @@
 package faults_test
 
 import (
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // retentionSettings returns the members' rule for deleting segments.
@@ -22,7 +24,7 @@ func (p *plan) retentionSettings() []string {
 }
 
 // writeAgedStore gives the group a store to grow from. The shortest age limit is an hour, so its messages are almost that
-// old: one expires each second.
+// old: one expires each second. Timers wait between them, so the passes write kept files.
 func (c *cluster) writeAgedStore(dir string) {
 	ctx, first := c.t.Context(), time.Now().Add(-time.Hour)
 	var clock atomic.Int64
@@ -35,10 +37,30 @@ func (c *cluster) writeAgedStore(dir string) {
 	c.must(err)
 	defer func() { c.must(s.Close(ctx)) }()
 	c.putKeys(s)
-	for range 80 {
-		clock.Add(1000)
-		_, err := s.Put(ctx, c.filler())
+	timer := &message.Message{Topic: "Tomorrow", Body: []byte("it waits")}
+	timer.SetDeliverAt(time.Now().Add(24 * time.Hour))
+	for range agedTimers {
+		_, err := s.Put(ctx, timer)
 		c.must(err)
+		for range 4 {
+			clock.Add(1000)
+			_, err := s.Put(ctx, c.filler())
+			c.must(err)
+		}
+	}
+}
+
+const agedTimers = 20
+
+// checkAgedTimers demands that a stopped member still has the timers whose segments retention has deleted.
+func (l *load) checkAgedTimers(m *member) {
+	s, err := rocketstore.Open(m.dir, &rocketstore.Options{ReadOnly: true})
+	l.must(err)
+	defer func() { _ = s.Close(l.t.Context()) }()
+	kept, _ := filepath.Glob(filepath.Join(m.dir, "commitlog", "kept-*"))
+	l.logf("%v has %d kept files", m, len(kept))
+	if n := s.Stats().Timers; n != agedTimers {
+		l.failf("%v has %d timers, want %d", m, n, agedTimers)
 	}
 }
 

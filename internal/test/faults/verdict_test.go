@@ -70,6 +70,9 @@ func (l *load) stopAndCheckStores() {
 			l.failf("storectl check %v:\n%.1000s", m, out)
 		}
 		l.checkKeys(m)
+		if l.retention {
+			l.checkAgedTimers(m)
+		}
 	}
 	s, err := rocketstore.Open(order[0].dir, &rocketstore.Options{ReadOnly: true})
 	l.must(err)
