@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -91,7 +92,13 @@ func newSource(d *read.Dir, report func(finding.Finding)) (*source, error) {
 	return s, nil
 }
 
-func (s *source) leaveOut(name, why string) { s.report(finding.Foreign(name, why+"; it is left out")) }
+func (s *source) leaveOut(name, why string) {
+	f := finding.Foreign(name, why+"; it is left out")
+	if layout.IsKept(name) {
+		f.Kind, f.Severity, f.Text = finding.BadKeptFile, finding.Error, why+"; the backup is incomplete, like its source"
+	}
+	s.report(f)
+}
 
 func (s *source) FS() mappedfile.FS { return s.dir.Mapped() }
 

@@ -191,7 +191,9 @@ func (c *checker) checkUnit(at int64, u timerlog.Unit) error {
 		return nil
 	}
 	r, ok, err := c.Log.Read(u.PhysicalOffset, finding.Ignore)
-	if err != nil {
+	if errors.Is(err, mappedfile.ErrCorrupt) { // the check of the kept files reports it
+		return nil
+	} else if err != nil {
 		return err
 	}
 	damaged := ok && r.Damaged != "" // the check of the log reports it

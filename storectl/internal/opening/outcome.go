@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -58,6 +59,9 @@ func Recover(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options
 		return out, nil
 	}
 	out.report(s.Report(), a.Store())
+	if slices.ContainsFunc(out.Warnings, isOfLostKeptFile) {
+		out.Lost = append(lostKept((*assembly.Store)(s).Kept()), out.Lost...)
+	}
 	err = out.content(ctx, s, count)
 	return out, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 }
@@ -75,6 +79,19 @@ func (out *Outcome) report(r *recovery.Report, store remedy.Store) {
 	for _, l := range r.Lost {
 		out.Lost = append(out.Lost, LostRow{l.Topic, l.QueueID, l.From, l.To, l.NextReadable})
 	}
+}
+
+// lostKept returns the runs of kept messages whose file is missing or has lost their rows.
+func lostKept(shelf *kept.Shelf) (lost []LostRow) {
+	list := shelf.List()
+	for _, q := range list.SortedQueues() {
+		for _, run := range list.Queues[q].Runs {
+			if _, err := shelf.Unit(q, run.From); err != nil {
+				lost = append(lost, LostRow{q.Topic, q.ID, run.From, run.To - 1, run.To})
+			}
+		}
+	}
+	return lost
 }
 
 // content adds queues and open transactions and, if count is set, the number of readable messages.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -37,8 +38,11 @@ type WarningRow struct {
 // LostUnasked reports whether messages were lost other than by an --on-damage choice.
 func LostUnasked(lost []LostRow, warnings []WarningRow) bool {
 	missing := len(lost) > 0 || slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Missing && w.File == derive.CommitLogDir })
-	return missing && !slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Cut || w.Kind == kinds.Skipped })
+	asked := slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Cut || w.Kind == kinds.Skipped })
+	return missing && !asked || slices.ContainsFunc(warnings, isOfLostKeptFile)
 }
+
+func isOfLostKeptFile(w WarningRow) bool { return w.Kind == kinds.Missing && layout.IsKept(w.File) }
 
 // Refusal describes why a store does not open, with the way out.
 func Refusal(a *cli.App, err error) *WarningRow {
