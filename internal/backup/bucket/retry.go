@@ -46,7 +46,7 @@ func repeat[T any](ctx context.Context, o *outage, what string, size int64, tran
 		case err == nil:
 			o.end()
 			return got, nil
-		case isFinal(err):
+		case IsFinal(err):
 			return nil, err
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -67,7 +67,7 @@ func try[T any](ctx context.Context, what string, limit time.Duration, transfer 
 	deadline := time.AfterFunc(limit, cancel)
 	defer deadline.Stop()
 	got, err := transfer(ctx, func() { deadline.Reset(limit) })
-	if err != nil && !isFinal(err) && ctx.Err() != nil {
+	if err != nil && !IsFinal(err) && ctx.Err() != nil {
 		err = &silence{fmt.Sprintf("%s: no answer within %v", what, limit), errors.Is(err, ErrLasting)}
 	}
 	return got, err
@@ -83,7 +83,8 @@ func (s *silence) Error() string { return s.text }
 
 func (s *silence) Is(target error) bool { return s.lasting && target == ErrLasting }
 
-func isFinal(err error) bool {
+// IsFinal reports whether a request that has failed with an error need not be repeated; see [Bucket].
+func IsFinal(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrInvalid) || errors.Is(err, ErrShort)
 }
 

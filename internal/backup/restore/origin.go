@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
 	"sync"
 
@@ -91,10 +90,8 @@ func (b outages) List(ctx context.Context, prefix string) iter.Seq2[bucket.Objec
 }
 
 func markOutage(err error) error {
-	for _, final := range []error{nil, fs.ErrNotExist, fs.ErrPermission, fs.ErrInvalid, bucket.ErrShort} {
-		if errors.Is(err, final) {
-			return err
-		}
+	if err == nil || bucket.IsFinal(err) {
+		return err
 	}
 	return fmt.Errorf("%w: %w", offsite.ErrNoAnswer, err)
 }

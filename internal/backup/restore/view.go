@@ -58,11 +58,11 @@ type view map[string]*node
 type node struct {
 	info     fs.FileInfo
 	open     func() io.ReaderAt // nil for a folder
-	children map[string]*node
+	children map[string]fs.DirEntry
 }
 
 func newView(ctx context.Context, h *history.History, s *saved.State, start, end int64) view {
-	v := view{".": {info: fileinfo.Folder("."), children: map[string]*node{}}}
+	v := view{".": {info: fileinfo.Folder("."), children: map[string]fs.DirEntry{}}}
 	cache := &keptParts{parts: map[keptPart][]byte{}}
 	for _, f := range s.Files {
 		switch {
@@ -94,14 +94,14 @@ func (v view) file(name string, size int64, open func() io.ReaderAt) {
 
 func (v view) folder(name string) *node {
 	if v[name] == nil || v[name].children == nil {
-		v.add(name, &node{info: fileinfo.Folder(path.Base(name)), children: map[string]*node{}})
+		v.add(name, &node{info: fileinfo.Folder(path.Base(name)), children: map[string]fs.DirEntry{}})
 	}
 	return v[name]
 }
 
 func (v view) add(name string, n *node) {
 	if name != "." {
-		v.folder(path.Dir(name)).children[name] = n
+		v.folder(path.Dir(name)).children[name] = fs.FileInfoToDirEntry(n.info)
 		v[name] = n
 	}
 }
@@ -113,36 +113,9 @@ func (v view) Open(name string) (fs.File, error) {
 	case n == nil:
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	case n.open != nil:
-		return openFile{n, io.NewSectionReader(n.open(), 0, n.info.Size())}, nil
+		return fileinfo.Open(n.info, io.NewSectionReader(n.open(), 0, n.info.Size())), nil
 	}
-	return &openFolder{n, slices.Sorted(maps.Keys(n.children))}, nil
-}
-
-func (n *node) Stat() (fs.FileInfo, error) { return n.info, nil }
-func (n *node) Close() error               { return nil }
-
-type openFile struct {
-	*node
-	*io.SectionReader
-}
-
-type openFolder struct {
-	*node
-	unread []string
-}
-
-func (f *openFolder) Read([]byte) (int, error) {
-	return 0, &fs.PathError{Op: "read", Path: f.info.Name(), Err: fs.ErrInvalid}
-}
-
-func (f *openFolder) ReadDir(n int) (entries []fs.DirEntry, _ error) {
-	if n > 0 && len(f.unread) == 0 {
-		return nil, io.EOF
-	}
-	for ; len(f.unread) > 0 && (n <= 0 || len(entries) < n); f.unread = f.unread[1:] {
-		entries = append(entries, fs.FileInfoToDirEntry(f.children[f.unread[0]].info))
-	}
-	return entries, nil
+	return fileinfo.OpenFolder(n.info, slices.Collect(maps.Values(n.children))), nil
 }
 
 // packedLog reads a range of a history by physical offsets. All other bytes are zeros.

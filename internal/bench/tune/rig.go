@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -14,8 +13,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -53,7 +52,7 @@ func (r *rig) open(ctx context.Context) (err error) {
 	for r.SegmentSize < 2*int64(r.Profile.MaxBody()) {
 		r.SegmentSize *= 2
 	}
-	if r.maxLog = min(maxLog, freeSpace(r.home)/3); r.maxLog < maxLog {
+	if r.maxLog = min(maxLog, newdir.FreeSpace(r.home)/3); r.maxLog < maxLog {
 		r.warnings = append(r.warnings, fmt.Sprintf("the disk has little room, so each run deleted its log beyond %d MiB, which costs time", r.maxLog>>20))
 	}
 	speed, err := writeSpeed(ctx, filepath.Join(r.home, "probe"), min(r.maxLog/2, 64<<20), r.Unit)
@@ -68,20 +67,6 @@ func (r *rig) open(ctx context.Context) (err error) {
 func (r *rig) close() error {
 	r.timer.Close()
 	return os.RemoveAll(r.home)
-}
-
-// freeSpace returns the free bytes of a disk, or plenty if that is unknown.
-func freeSpace(dir string) int64 {
-	const plenty = 1 << 50
-	fsys, err := mappedfile.OpenDir(dir, nil)
-	if err != nil {
-		return plenty
-	}
-	u, err := mappedfile.DiskUsage(fsys)
-	if errors.Join(err, fsys.(io.Closer).Close()) != nil || u.Total == 0 {
-		return plenty
-	}
-	return u.Total - u.Used
 }
 
 // writeSpeed returns the most bytes a second that the disk has synced, in writes that double up to a size or a time.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -125,4 +126,15 @@ func CheckOutside(resolved string, store ...string) error {
 		}
 	}
 	return nil
+}
+
+// FreeSpace returns the free bytes on the disk of a directory, or math.MaxInt64 if they are unknown.
+func FreeSpace(dir string) int64 {
+	if fsys, err := mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: true}); err == nil {
+		defer func() { _ = fsys.(io.Closer).Close() }() // read-only
+		if u, err := mappedfile.DiskUsage(fsys); err == nil {
+			return u.Total - u.Used
+		}
+	}
+	return math.MaxInt64
 }

@@ -2,12 +2,10 @@
 package bundlefs
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -140,9 +138,13 @@ func (a *Bundle) Open(name string) (fs.File, error) {
 	case e == nil:
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	case e.Dir:
-		return &memberDir{e: e}, nil
+		var entries []fs.DirEntry
+		for _, child := range e.children {
+			entries = append(entries, fs.FileInfoToDirEntry(child.info()))
+		}
+		return fileinfo.OpenFolder(e.info(), entries), nil
 	case e.In != nil:
-		return memberFile{io.NewSectionReader(e.In, e.At, e.Size), e}, nil
+		return fileinfo.Open(e.info(), io.NewSectionReader(e.In, e.At, e.Size)), nil
 	}
 	body, err := e.Stream()
 	return memberStream{body, e}, err
@@ -167,16 +169,6 @@ func (e *Member) info() fs.FileInfo {
 	return memberInfo{fileinfo.New(path.Base(e.Name), e.Size, mode, e.Modified)}
 }
 
-// memberFile is an open member with random access.
-type memberFile struct {
-	*io.SectionReader
-	e *Member
-}
-
-func (f memberFile) Stat() (fs.FileInfo, error) { return f.e.info(), nil }
-
-func (f memberFile) Close() error { return nil }
-
 // memberStream is an open member that can only be read sequentially.
 type memberStream struct {
 	io.ReadCloser
@@ -184,35 +176,3 @@ type memberStream struct {
 }
 
 func (f memberStream) Stat() (fs.FileInfo, error) { return f.e.info(), nil }
-
-// memberDir is an open folder.
-type memberDir struct {
-	e    *Member
-	read int
-}
-
-func (d *memberDir) Stat() (fs.FileInfo, error) { return d.e.info(), nil }
-
-func (d *memberDir) Close() error { return nil }
-
-func (d *memberDir) Read([]byte) (int, error) {
-	return 0, &fs.PathError{Op: "read", Path: d.e.Name, Err: errors.New("is a directory")}
-}
-
-// ReadDir implements fs.ReadDirFile.
-func (d *memberDir) ReadDir(n int) ([]fs.DirEntry, error) {
-	sorted := slices.SortedFunc(slices.Values(d.e.children), func(a, b *Member) int { return strings.Compare(a.Name, b.Name) })
-	rest := sorted[min(d.read, len(sorted)):]
-	if n > 0 {
-		if len(rest) == 0 {
-			return nil, io.EOF
-		}
-		rest = rest[:min(n, len(rest))]
-	}
-	d.read += len(rest)
-	entries := make([]fs.DirEntry, len(rest))
-	for i, e := range rest {
-		entries[i] = fs.FileInfoToDirEntry(e.info())
-	}
-	return entries, nil
-}

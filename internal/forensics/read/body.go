@@ -30,6 +30,14 @@ func PlainBody(r *commitlog.Record) ([]byte, error) {
 	return b, nil
 }
 
+// SentBody is [PlainBody], but returns the body as stored if it cannot be decompressed.
+func SentBody(r *commitlog.Record) []byte {
+	if plain, err := PlainBody(r); err == nil {
+		return plain
+	}
+	return r.Body
+}
+
 // RedactedBody returns a replacement for a private body. It holds the size and xxhash, so equal bodies stay
 // recognizable.
 func RedactedBody(body []byte) []byte {
@@ -38,12 +46,16 @@ func RedactedBody(body []byte) []byte {
 
 // WithPlainBody encodes a record with a different, uncompressed body. It updates the lengths and CRCs.
 func WithPlainBody(r *commitlog.Record, body []byte) []byte {
-	_, _, signed := commitlog.PropertyCRC(r.AppendTo(nil))
 	n := *r
 	n.Body, n.BodyCRC, n.SysFlag = body, message.CRC(body), r.SysFlag&^derive.Packing
-	b := n.AppendTo(nil)
-	if signed {
-		b = commitlog.AppendPropertyCRC(b[:len(b)-commitlog.PropertyCRCSize])
+	return Encode(nil, &n)
+}
+
+// Encode overwrites buf with a changed record. It renews the CRC property, which also covers the physical offsets.
+func Encode(buf []byte, r *commitlog.Record) []byte {
+	buf = r.AppendTo(buf[:0])
+	if _, _, signed := commitlog.PropertyCRC(buf); signed {
+		buf = commitlog.AppendPropertyCRC(buf[:len(buf)-commitlog.PropertyCRCSize])
 	}
-	return b
+	return buf
 }

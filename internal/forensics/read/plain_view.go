@@ -75,7 +75,7 @@ func (v *plainView) Open(name string) (fs.File, error) {
 	case node == nil:
 		return v.FS.Open(name)
 	}
-	return viewFile{io.NewSectionReader(node.content, 0, node.size), node}, nil
+	return fileinfo.Open(node.info(), io.NewSectionReader(node.content, 0, node.size)), nil
 }
 
 // Stat implements [fs.StatFS].
@@ -143,13 +143,3 @@ func (n *viewNode) info() fs.FileInfo {
 	}
 	return fileinfo.File(n.name, n.size)
 }
-
-// viewFile is an open viewNode.
-type viewFile struct {
-	*io.SectionReader
-	node *viewNode
-}
-
-func (f viewFile) Stat() (fs.FileInfo, error) { return f.node.info(), nil }
-
-func (f viewFile) Close() error { return nil }

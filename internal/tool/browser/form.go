@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -45,7 +46,8 @@ type form struct {
 func (s *Server) readForm(r *http.Request) *form {
 	zone, _ := zoneOf(r)
 	f := parseForm(r.URL.Path, r.URL.Query(), s.bodies, time.Now().In(zone))
-	f.Topics = s.topicNames()
+	topics := slices.Sorted(maps.Keys(selection.QueuedTopics(s.dir)))
+	f.Topics = topics[:min(len(topics), pageFiles)]
 	return f
 }
 

@@ -2,13 +2,11 @@ package browser
 
 import (
 	"context"
-	"io/fs"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
-	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/tool/page"
 )
 
@@ -124,17 +122,6 @@ func (s *Server) warnings(f *form) []string {
 		}
 	}
 	return warnings
-}
-
-// topicNames returns the first topics that have queues.
-func (s *Server) topicNames() (names []string) {
-	for _, root := range []string{layout.Queues, layout.BatchQueues} {
-		entries, _ := fs.ReadDir(s.dir.FS, root) // a search needs no suggestions
-		for _, e := range entries[:min(len(entries), pageFiles)] {
-			names = append(names, e.Name())
-		}
-	}
-	return names
 }
 
 // chart is a histogram, ready to draw. Each bar is 10 units wide and up to 100 high.

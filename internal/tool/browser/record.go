@@ -168,7 +168,7 @@ func (p *recordPage) addRelations(rec *read.LogRecord, rows *rowMaker) error {
 }
 
 func (p *recordPage) addBody(r *commitlog.Record, bodies *body.Decoder) {
-	sent := sentBody(r)
+	sent := read.SentBody(r)
 	d, err := bodies.Decode(r)
 	if err != nil {
 		p.BodyError = err.Error()
@@ -184,14 +184,6 @@ func (p *recordPage) addBody(r *commitlog.Record, bodies *body.Decoder) {
 	}
 }
 
-// sentBody returns the body as the producer supplied it, or as stored if it cannot be decompressed.
-func sentBody(r *commitlog.Record) []byte {
-	if plain, err := read.PlainBody(r); err == nil {
-		return plain
-	}
-	return r.Body
-}
-
 // sendBody sends a whole body as a file.
 func (s *Server) sendBody(w http.ResponseWriter, r *http.Request) {
 	at, rec, err := s.messageAt(r)
@@ -201,7 +193,7 @@ func (s *Server) sendBody(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", `attachment; filename="body-`+url.QueryEscape(at.String())+`.bin"`)
-	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(sentBody(&rec.Record)))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(read.SentBody(&rec.Record)))
 }
 
 // hasOwnID reports whether an offset message id names just this message.

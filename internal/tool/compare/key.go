@@ -28,10 +28,7 @@ func keyOf(r *commitlog.Record) key {
 	if len(sender) == 0 {
 		sender = r.BornHost.Addr.AsSlice()
 	}
-	body, err := read.PlainBody(r)
-	if err != nil { // the stored bytes can still be compared
-		body = r.Body
-	}
+	body := read.SentBody(r)
 	var properties uint64 // a sum, so that their order does not count
 	for name, value := range message.Properties(r.Properties).All() {
 		if name != message.PropertyCRC32 { // it covers the physical offset

@@ -68,12 +68,8 @@ func (c *conversion) copyAccessDatabase(dir string) error {
 }
 
 // readSecret returns a file of the source, or nil. It lists one that cannot be read.
-func (c *conversion) readSecret(name string) (content []byte) {
-	f, err := c.source.FS.Open(name)
-	if err == nil {
-		content, err = safefile.ReadAll(name, f, 0, layout.Limit(name))
-		_ = f.Close() // only read
-	}
+func (c *conversion) readSecret(name string) []byte {
+	content, err := safefile.Read(c.source.Mapped(), name, layout.Limit(name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		c.lostf("%s %v: %v", name, errUnreadable, err)
 		return nil

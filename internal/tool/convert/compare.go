@@ -91,7 +91,7 @@ func (c *conversion) compareLogs(ctx context.Context) error {
 			got.QueueOffset = want.QueueOffset
 		}
 		c.dropHiddenClaims(&want)
-		wantBytes, gotBytes = encode(wantBytes, &want.Record), encode(gotBytes, &got.Record)
+		wantBytes, gotBytes = read.Encode(wantBytes, &want.Record), read.Encode(gotBytes, &got.Record)
 		if !ok || got.Damaged != "" || !bytes.Equal(wantBytes, gotBytes) {
 			return fmt.Errorf("record at %d: %w", want.PhysicalOffset, errDiffers)
 		}

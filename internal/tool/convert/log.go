@@ -9,6 +9,7 @@ import (
 	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -95,19 +96,10 @@ func (w *logWriter) makeRoom(r *commitlog.Record, moves bool) error {
 }
 
 func (w *logWriter) write(r *commitlog.Record) error {
-	w.buf = encode(w.buf, r)
+	w.buf = read.Encode(w.buf, r)
 	w.last, w.next = w.next, w.next+int64(len(w.buf))
 	_, err := w.segment.Write(w.buf)
 	return err
-}
-
-// encode overwrites buf with the record. It renews the CRC property, which covers the physical offsets.
-func encode(buf []byte, r *commitlog.Record) []byte {
-	buf = r.AppendTo(buf[:0])
-	if _, _, ok := commitlog.PropertyCRC(buf); ok {
-		buf = commitlog.AppendPropertyCRC(buf[:len(buf)-commitlog.PropertyCRCSize])
-	}
-	return buf
 }
 
 func (w *logWriter) move(r *commitlog.Record) (err error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -27,10 +28,7 @@ func holdsKeyHashes(name string) bool {
 // dropKeyHashes removes the hashes of keys, which the store makes again.
 func (p *Plan) dropKeyHashes() error {
 	for _, name := range p.keyHashes {
-		if err := p.fsys.Remove(name); err != nil {
-			return err
-		}
-		if err := p.fsys.SyncDir(path.Dir(name)); err != nil {
+		if err := safefile.Remove(p.fsys, name); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
@@ -181,7 +182,7 @@ func blankSharedKeys(r *record, chosen, others [][]byte) {
 
 // repack stores a changed body in a compressed record. Readers of zlib ignore the filler after the stream.
 func repack(r *record, body []byte) error {
-	if !r.SysFlag.Has(message.FlagCompressed) || bytes.Equal(body, plainBody(r)) {
+	if !r.SysFlag.Has(message.FlagCompressed) || bytes.Equal(body, read.SentBody(r)) {
 		return nil
 	}
 	var packed bytes.Buffer

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -92,7 +93,7 @@ func (p *Plan) matches(f *file, in *piece, m *record) (stored, atHome bool) {
 // matchesAsBatch reports whether m matches under the id of its batch. If a message inside has that id too, only that one is meant.
 func (p *Plan) matchesAsBatch(u unknown, batch, m *record) bool {
 	id := message.Lookup(batch.Properties, message.PropertyUniqueKey)
-	if !p.opts.IDs[string(id)] || bytes.Contains(plainBody(batch), id) {
+	if !p.opts.IDs[string(id)] || bytes.Contains(read.SentBody(batch), id) {
 		return false
 	}
 	view := *m

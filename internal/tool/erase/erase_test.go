@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -173,7 +174,7 @@ func TestSharedRecordsKeepTheOtherMessages(t *testing.T) {
 			require.Empty(t, run(t, fsys, selecting(t, tt.where)).Unreachable)
 			got := logOf(t, filesOf(t, fsys))[0]
 			require.NoError(t, got.CheckBody())
-			require.Equal(t, string(tt.want.Body), string(plainBody(&got)), "case %d, flags %d", i, flags)
+			require.Equal(t, string(tt.want.Body), string(read.SentBody(&got)), "case %d, flags %d", i, flags)
 			require.Equal(t, tt.want.Properties, got.Properties)
 		}
 	}
@@ -189,7 +190,7 @@ func TestTraceLinesGoIfAsterisksDoNotFit(t *testing.T) {
 	r.Body, r.SysFlag = packed.Bytes(), message.FlagCompressed
 	fsys := storeOf(t, encode(r, msg("Orders", "alice", "UNIQ_KEY=A,KEYS="+other.Keys)))
 	run(t, fsys, selecting(t, `text == "alice"`))
-	require.Equal(t, tracesOf("", "", other).Body, plainBody(&logOf(t, filesOf(t, fsys))[0]))
+	require.Equal(t, tracesOf("", "", other).Body, read.SentBody(&logOf(t, filesOf(t, fsys))[0]))
 }
 
 func TestDamagedAndStaleBytes(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -157,7 +158,7 @@ func (p *Plan) hashKeys(keys []byte) (hashes []uint64) {
 func (p *Plan) identify(in *piece, m *record) *identity {
 	r := &in.rec
 	id := &identity{
-		Body: p.hash(plainBody(m)), BodyCRC: p.hash(binary.BigEndian.AppendUint32(nil, m.BodyCRC)), Flag: m.Flag,
+		Body: p.hash(read.SentBody(m)), BodyCRC: p.hash(binary.BigEndian.AppendUint32(nil, m.BodyCRC)), Flag: m.Flag,
 		Tag: xxhash.Sum64(message.Lookup(m.Properties, message.PropertyTags)), Keys: p.hashKeys(keysOf(m)),
 		ids: idsOf(r, m), OffsetID: xxhash.Sum64String(r.ID()),
 		Born: r.BornTimestamp, BornHost: xxhash.Sum64String(r.BornHost.String()), Stored: r.StoreTimestamp,

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -112,10 +113,9 @@ func Prepare(ctx context.Context, fsys mappedfile.FS, o Options) (_ *Plan, err e
 	if p.opts.Tiered != "" {
 		p.journal.Tiered, _ = filepath.Abs(p.opts.Tiered) // without it, the next run asks for the folder
 	}
-	for _, step := range []func(context.Context) error{p.readTopics, p.listFiles, p.findKept, p.listTiered, p.choose, p.findCopies, p.dropCommonClues, p.planChanges, p.planIndex} {
-		if err := step(ctx); err != nil {
-			return nil, errors.Join(err, p.Close())
-		}
+	err = finding.RunSteps(ctx, p.readTopics, p.listFiles, p.findKept, p.listTiered, p.choose, p.findCopies, p.dropCommonClues, p.planChanges, p.planIndex)
+	if err != nil {
+		return nil, errors.Join(err, p.Close())
 	}
 	p.reportOtherStores()
 	return p, nil

@@ -94,14 +94,6 @@ func kindOf(r *record) string {
 	return "message"
 }
 
-// plainBody returns the decompressed body, or else the stored one.
-func plainBody(r *record) []byte {
-	if b, err := read.PlainBody(r); err == nil {
-		return b
-	}
-	return r.Body
-}
-
 // Positions in a message inside a batch of 5.x.
 const (
 	posItemCRC  = 8
@@ -119,7 +111,7 @@ func unpack(r *record) (body []byte, items []item) {
 	if !r.SysFlag.Has(message.FlagInnerBatch | message.FlagNeedUnwrap) {
 		return nil, nil
 	}
-	body = plainBody(r)
+	body = read.SentBody(r)
 	list, _ := batchbody.Decode(body) // a damaged batch counts as one message
 	rest := body
 	for i, inner := range list {

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/encoding/simplifiedchinese"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -84,7 +85,7 @@ func (p *Plan) textOf(in *piece) []byte {
 	case decoded.Plain != nil:
 		return decoded.Plain
 	}
-	return plainBody(&in.rec)
+	return read.SentBody(&in.rec)
 }
 
 // trackLeftovers records the terms in bytes that stay.
@@ -146,7 +147,7 @@ func (p *Plan) partWith(t *term, f *file, in *piece, text []byte) string {
 		return "a property"
 	case has(r.Topic):
 		return "a topic's name"
-	case has(text), has(r.Body), r.SysFlag.Has(message.FlagNeedUnwrap) && t.isIn(plainBody(r)):
+	case has(text), has(r.Body), r.SysFlag.Has(message.FlagNeedUnwrap) && t.isIn(read.SentBody(r)):
 		return "a body"
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
@@ -46,7 +47,7 @@ func parseTrace(in *piece) *traces {
 	if r.SysFlag.Has(message.FlagCompressed) && (keysOf(r) == nil || message.Lookup(r.Properties, message.PropertyTags) != nil) {
 		return nil // without the cost of decompressing
 	}
-	body := plainBody(r)
+	body := read.SentBody(r)
 	if keysField(body) < 0 {
 		return nil
 	}

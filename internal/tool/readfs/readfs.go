@@ -25,19 +25,17 @@ func (r readFS) Open(name string) (fs.File, error) {
 	}
 	f, err := r.OpenFile(name, os.O_RDONLY, 0)
 	if err == nil {
-		size, err := f.Size()
-		if err == nil {
+		var size int64
+		if size, err = f.Size(); err == nil {
 			return &readFile{File: f, Reader: io.NewSectionReader(f, 0, math.MaxInt64), info: fileinfo.File(path.Base(name), size)}, nil
 		}
 		err = errors.Join(err, f.Close())
-		if _, listed := r.ReadDir(name); listed != nil {
-			return nil, err
-		}
 	}
-	if _, listed := r.ReadDir(name); listed != nil {
+	entries, listed := r.ReadDir(name)
+	if listed != nil {
 		return nil, err
 	}
-	return folder{path.Base(name)}, nil
+	return fileinfo.OpenFolder(fileinfo.Folder(path.Base(name)), entries), nil
 }
 
 // Stat implements fs.StatFS. It follows symbolic links.
@@ -70,17 +68,3 @@ type readFile struct {
 
 // Stat implements fs.File.
 func (f *readFile) Stat() (fs.FileInfo, error) { return f.info, nil }
-
-// folder is an open directory; its entries come from readFS.
-type folder struct{ name string }
-
-// Stat implements fs.File.
-func (d folder) Stat() (fs.FileInfo, error) { return fileinfo.Folder(d.name), nil }
-
-// Read implements fs.File.
-func (d folder) Read([]byte) (int, error) {
-	return 0, &fs.PathError{Op: "read", Path: d.name, Err: errors.New("is a directory")}
-}
-
-// Close implements fs.File.
-func (d folder) Close() error { return nil }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state"
@@ -77,7 +78,7 @@ func (r *run) findPopping(ctx context.Context) (map[pops.Key]bool, error) {
 	for _, gq := range jobs.Queues {
 		found[gq.Key] = found[gq.Key] || len(gq.Jobs) > 0 || gq.Popped > 0
 	}
-	err = r.dir.EachServed(ctx, r.dir.Log(ctx, read.LogRange{}, ignore), func(stored *read.LogRecord) error {
+	err = r.dir.EachServed(ctx, r.dir.Log(ctx, read.LogRange{}, finding.Ignore), func(stored *read.LogRecord) error {
 		if k, ok := consumption.ShowsPop(&stored.Record); ok {
 			found[k] = true
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -41,10 +42,6 @@ func without(p message.Properties, names ...string) message.Properties {
 	return p
 }
 
-func isPacked(r *read.LogRecord) bool {
-	return r.SysFlag.Has(message.FlagInnerBatch) && r.SysFlag.Has(message.FlagNeedUnwrap) && !r.InBatch
-}
-
 // renew returns a stored message as its producer would send it to the destination.
 func (r *run) renew(ctx context.Context, it *pending.Item) (m *message.Message, err error) {
 	from := &it.Record
@@ -53,7 +50,7 @@ func (r *run) renew(ctx context.Context, it *pending.Item) (m *message.Message, 
 		Properties: withoutHistory(message.Properties(from.Properties)),
 	}
 	switch {
-	case isPacked(from):
+	case read.IsPacked(from):
 		return nil, errors.New("the batch cannot be unpacked")
 	case r.ToTopic == "" && names.OfGroup([]byte(it.Topic)):
 		return nil, errors.New("the record does not name its original topic: choose one with --to-topic")
@@ -92,7 +89,7 @@ func set(m *message.Message, name, value string) (err error) {
 func (r *run) firstQueue(it *pending.Item) int32 {
 	_, at, err := message.ParseOffsetID(string(message.Lookup(it.Record.Properties, property.OriginMessageID)))
 	if err == nil && at >= 0 && at < it.PhysicalOffset {
-		if first, ok, _ := r.dir.RecordAt(at, ignore); ok && string(first.Topic) == it.Topic && first.BodyCRC == it.Record.BodyCRC {
+		if first, ok, _ := r.dir.RecordAt(at, finding.Ignore); ok && string(first.Topic) == it.Topic && first.BodyCRC == it.Record.BodyCRC {
 			return first.QueueID
 		}
 	}

@@ -151,7 +151,7 @@ func Run(ctx context.Context, d *read.Dir, req Request, c Cursor) (Totals, error
 
 // begin fixes the end of a new run, or checks that the cursor of a resumed one fits the store.
 func (r *run) begin(ctx context.Context) error {
-	segments, _, err := r.dir.Segments(ignore)
+	segments, _, err := r.dir.Segments(finding.Ignore)
 	if err != nil || len(segments) == 0 {
 		return err
 	}
@@ -164,7 +164,7 @@ func (r *run) begin(ctx context.Context) error {
 		c.At = min(c.At, list.Files[0].From)
 	}
 	for _, s := range slices.Backward(segments) {
-		err := r.dir.EachServed(ctx, r.dir.Log(ctx, read.LogRange{From: s.Start, To: s.End()}, ignore), func(last *read.LogRecord) error {
+		err := r.dir.EachServed(ctx, r.dir.Log(ctx, read.LogRange{From: s.Start, To: s.End()}, finding.Ignore), func(last *read.LogRecord) error {
 			c.Last, c.LastStored = last.PhysicalOffset, last.StoreTimestamp
 			return nil
 		})
@@ -181,7 +181,7 @@ func (r *run) begin(ctx context.Context) error {
 
 func (r *run) checkCursor(first derive.Segment) error {
 	c := &r.cursor
-	last, ok, err := r.dir.RecordAt(c.Last, ignore)
+	last, ok, err := r.dir.RecordAt(c.Last, finding.Ignore)
 	if err != nil {
 		return err
 	}
@@ -197,8 +197,6 @@ func (r *run) checkCursor(first derive.Segment) error {
 	}
 	return nil
 }
-
-func ignore(finding.Finding) {}
 
 func (r *run) sendDead(ctx context.Context) error {
 	o := r.archiveOptions()
@@ -261,7 +259,7 @@ func (r *run) archiveOptions() find.ArchiveOptions {
 // messages returns the selected messages of a record. The id of a batch selects all its messages.
 func (r *run) messages(stored *read.LogRecord) []read.LogRecord {
 	list := find.Messages(r.dir, &r.Filter, stored)
-	if len(list) == 1 && isPacked(&list[0]) {
+	if len(list) == 1 && read.IsPacked(&list[0]) {
 		return find.Messages(r.dir, &find.Filter{Where: r.Filter.Where}, stored)
 	}
 	return list

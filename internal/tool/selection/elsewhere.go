@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -72,7 +73,7 @@ func (s *Selection) Elsewhere(ctx context.Context, d *read.Dir) []string {
 	if len(s.Topics)+len(s.Queues) == 0 && !strings.Contains(s.Where, "topic") {
 		return nil // the search itself finds them
 	}
-	h, queued := s.Watch(d), queuedTopics(d)
+	h, queued := s.Watch(d), QueuedTopics(d)
 	var holders []find.Filter
 	for _, topic := range names.HoldingTopics() {
 		if queued[topic] || len(queued) == 0 {
@@ -85,7 +86,7 @@ func (s *Selection) Elsewhere(ctx context.Context, d *read.Dir) []string {
 	indexes, _ := fs.ReadDir(d.FS, "index") // without an index, the log is read
 	if n := len(s.AllKeys) + len(s.IDs); n > 0 && n <= FewKeys && len(indexes) > 0 {
 		for _, at := range s.lookUp(ctx, d, holders) {
-			if r, ok, _ := d.RecordAt(at, ignore); ok {
+			if r, ok, _ := d.RecordAt(at, finding.Ignore); ok {
 				h.Add(ctx, &r)
 			}
 		}
@@ -95,7 +96,7 @@ func (s *Selection) Elsewhere(ctx context.Context, d *read.Dir) []string {
 	needed.OneOf = append(needed.OneOf, holders)
 	var r read.LogRecord // declared here, so that it is allocated once
 	var err error
-	for r, err = range find.Narrow(d, &needed).Log(ctx, s.Range, ignore) {
+	for r, err = range find.Narrow(d, &needed).Log(ctx, s.Range, finding.Ignore) {
 		if err != nil { // the search itself reports it
 			break
 		}
@@ -107,7 +108,7 @@ func (s *Selection) Elsewhere(ctx context.Context, d *read.Dir) []string {
 // lookUp returns the sorted physical offsets of the records in some topics that have one of the keys or ids.
 func (s *Selection) lookUp(ctx context.Context, d *read.Dir, topics []find.Filter) (offsets []int64) {
 	search := func(f find.Filter) {
-		for r, err := range find.InLog(ctx, d, f, find.Options{IndexOnly: true}, ignore) {
+		for r, err := range find.InLog(ctx, d, f, find.Options{IndexOnly: true}, finding.Ignore) {
 			if err == nil {
 				offsets = append(offsets, r.PhysicalOffset)
 			}

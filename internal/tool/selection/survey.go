@@ -41,16 +41,14 @@ type survey struct {
 	skipped      bool   // fillers have replaced damage
 }
 
-func ignore(finding.Finding) {}
-
 // IsBackup reports whether each read of d is a download.
 func IsBackup(d *read.Dir) bool {
 	_, ok := d.FS.(pushdown.Log)
 	return ok
 }
 
-// queuedTopics returns the topics that have a folder of queues.
-func queuedTopics(d *read.Dir) nameSet {
+// QueuedTopics returns the topics that have a folder of queues.
+func QueuedTopics(d *read.Dir) map[string]bool {
 	topics := nameSet{}
 	for _, root := range []string{derive.QueueDir, derive.BatchQueueDir} {
 		entries, _ := fs.ReadDir(d.FS, root) // a store need not have queues
@@ -63,8 +61,8 @@ func queuedTopics(d *read.Dir) nameSet {
 
 // listedTopics returns the topics that are known without a look at the log.
 func listedTopics(d *read.Dir) nameSet {
-	topics := queuedTopics(d)
-	for name := range pending.LoadTables(d, ignore).Topics.Table.All() {
+	topics := QueuedTopics(d)
+	for name := range pending.LoadTables(d, finding.Ignore).Topics.Table.All() {
 		topics[name] = true
 	}
 	set := d.Archives()
@@ -81,7 +79,7 @@ func (s *Selection) survey(ctx context.Context, d *read.Dir, budget int64) *surv
 	var r read.LogRecord // declared here, so that it is allocated once
 	var err error
 	var one find.Filter
-	for r, err = range find.WithArchived(ctx, d, d.Log(ctx, read.LogRange{}, v.addFinding), find.ArchiveOptions{ByTime: true}, ignore) {
+	for r, err = range find.WithArchived(ctx, d, d.Log(ctx, read.LogRange{}, v.addFinding), find.ArchiveOptions{ByTime: true}, finding.Ignore) {
 		if err != nil || budget < 0 {
 			v.complete = false
 			v.readEnd(ctx, d)
@@ -120,9 +118,9 @@ func (v *survey) add(r *read.LogRecord) {
 
 // readEnd adds the last segment that has records.
 func (v *survey) readEnd(ctx context.Context, d *read.Dir) {
-	segments, _, _ := d.Segments(ignore) // the search has reported the error
+	segments, _, _ := d.Segments(finding.Ignore) // the search has reported the error
 	for _, seg := range slices.Backward(segments) {
-		for r, err := range d.Log(ctx, read.LogRange{From: max(seg.Start, v.end)}, ignore) {
+		for r, err := range d.Log(ctx, read.LogRange{From: max(seg.Start, v.end)}, finding.Ignore) {
 			if err == nil {
 				v.add(&r)
 			}

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -63,12 +64,7 @@ type delayedPlace struct {
 func (d *delaySource) walk(ctx context.Context, visit func(*commitlog.Record)) error {
 	var placed commitlog.Record
 	for r, err := range d.spool.All() {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		default:
-		}
-		if err != nil {
+		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return err
 		}
 		order := placed.PhysicalOffset + 1

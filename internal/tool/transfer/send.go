@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -204,20 +205,16 @@ func (s *Sender) send(ctx context.Context, chunk []outgoing, next int64) error {
 		byQueue[q] = append(byQueue[q], o)
 	}
 	var all sync.WaitGroup
-	slots, failed := make(chan struct{}, maxSendingQueues), make(chan error, len(byQueue))
-	for _, queue := range byQueue {
+	slots, errs := make(chan struct{}, maxSendingQueues), make([]error, len(byQueue))
+	for i, queue := range slices.Collect(maps.Values(byQueue)) {
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			failed <- s.sendInOrder(ctx, queue)
+			errs[i] = s.sendInOrder(ctx, queue)
 		})
 	}
 	all.Wait()
-	close(failed)
-	var err error
-	for e := range failed { // keep one error: after Ctrl-C they are all the same
-		err = cmp.Or(err, e)
-	}
+	err := cmp.Or(errs...) // keep one error: after Ctrl-C they are all the same
 	if err == nil {
 		s.Cursor.through(next)
 	}

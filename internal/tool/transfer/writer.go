@@ -29,9 +29,7 @@ func (w *Writer) Write(r *read.LogRecord, marks Marks) error {
 	b := r.AppendTo(nil)
 	marks.Archive = r.Archive
 	if r.Archive != "" {
-		if _, _, signed := commitlog.PropertyCRC(b); signed { // it covers the physical offset
-			b = commitlog.AppendPropertyCRC(b[:len(b)-commitlog.PropertyCRCSize])
-		}
+		b = read.Encode(b, &r.Record)
 	}
 	switch w.Body {
 	case "plain":

@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"sort"
 
+	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // spool is a temporary file whose zeros take no space, on any file system. After the last write, goroutines may share it.
@@ -36,15 +35,7 @@ func newSpool() (*spool, error) {
 }
 
 // room returns the bytes that unpacking may take. A broker may need the same disk.
-func room() int64 {
-	if dir, err := mappedfile.OpenDir(os.TempDir(), &mappedfile.DirOptions{ReadOnly: true}); err == nil {
-		defer func() { _ = dir.(io.Closer).Close() }() // read-only
-		if u, err := mappedfile.DiskUsage(dir); err == nil {
-			return (u.Total - u.Used) / 2
-		}
-	}
-	return math.MaxInt64
-}
+func room() int64 { return newdir.FreeSpace(os.TempDir()) / 2 }
 
 func noRoom() error { return &fs.PathError{Op: "unpack into", Path: os.TempDir(), Err: errNoRoom} }
 

@@ -201,10 +201,14 @@ func (c *compiler) condition(n ast.Node) term {
 	if t.kind != missing || t.isNil() {
 		return c.refuse(n, "expected a condition, but this is %s: compare it with something, and put what follows not or ! in parentheses", t.kind)
 	}
-	op := place("the condition", n)
-	return term{kind: boolean, eval: func() value {
-		v := c.convert(t.eval(), boolean)
-		if v.known() && v.kind != boolean {
+	return c.require(boolean, place("the condition", n), t)
+}
+
+// require converts the values of t to kind k. Any other known value is a mismatch of op.
+func (c *compiler) require(k kind, op string, t term) term {
+	return term{kind: k, eval: func() value {
+		v := c.convert(t.eval(), k)
+		if v.known() && v.kind != k {
 			return c.mismatch(op, v.kind, missing)
 		}
 		return v

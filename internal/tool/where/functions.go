@@ -52,7 +52,6 @@ func (c *compiler) builtin(n *ast.BuiltinNode) term {
 
 // date reads a time as the time flags do. The library's function would take a time without a zone as UTC.
 func (c *compiler) date(t term) term {
-	op := place("date", t.node)
 	if t.constant {
 		err := CheckTimeZone()
 		if v := c.convert(t.eval(), instant); v.kind == instant && err == nil { // also before 2000, as for a birthday
@@ -60,13 +59,7 @@ func (c *compiler) date(t term) term {
 		}
 		return c.adapt(t.node, t, term{kind: instant})
 	}
-	return term{kind: instant, eval: func() value {
-		v := c.convert(t.eval(), instant)
-		if v.known() && v.kind != instant {
-			return c.mismatch(op, v.kind, missing)
-		}
-		return v
-	}}
+	return c.require(instant, place("date", t.node), t)
 }
 
 // fromJSON reads JSON inside a text. The library's function would round large numbers.
