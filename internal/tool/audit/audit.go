@@ -8,25 +8,10 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Name names a queue.
 type Name = compactlog.Name
-
-// Store is the ordinary part of a store.
-type Store interface {
-	FS() mappedfile.FS
-	// Clean reports whether the store is stopped, and was stopped cleanly.
-	Clean() bool
-	// QueueIDs lists the ordinary queues of a topic.
-	QueueIDs(topic string) []int32
-	// Queue opens an ordinary queue as it is now. It is valid until the next call. What cannot be read of it counts as missing.
-	Queue(Name) Queue
-	// Floor returns the queue offset below which trims and deletions have removed the messages by now.
-	Floor(Name) int64
-	Close()
-}
 
 // Queue is an ordinary queue.
 type Queue struct {
@@ -58,7 +43,7 @@ func (f *findings) addf(kind finding.Kind, severity finding.Severity, file strin
 func isFault(f finding.Finding) bool { return f.Severity != finding.Info }
 
 // lagSeverity is for work that a running or killed broker may not have done yet.
-func lagSeverity(s Store) finding.Severity {
+func lagSeverity(s *Store) finding.Severity {
 	if s.Clean() {
 		return finding.Warning
 	}

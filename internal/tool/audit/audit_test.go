@@ -299,7 +299,7 @@ func BenchmarkCompaction(b *testing.B) {
 	require.NoError(b, opened.Close(b.Context()))
 	d, err := read.Open(os.DirFS(dir))
 	require.NoError(b, err)
-	s := check.AuditStore(b.Context(), d)
+	s := audit.Open(b.Context(), d)
 	defer s.Close()
 	b.ReportAllocs()
 	for b.Loop() {

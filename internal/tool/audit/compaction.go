@@ -22,7 +22,7 @@ import (
 const looks = 3
 
 // Compaction checks the folder compaction/. It continues after an error.
-func Compaction(ctx context.Context, s Store, report func(finding.Finding)) (res Result, failure error) {
+func Compaction(ctx context.Context, s *Store, report func(finding.Finding)) (res Result, failure error) {
 	c, err := openCompaction(s)
 	if err != nil {
 		return res, err
@@ -30,7 +30,7 @@ func Compaction(ctx context.Context, s Store, report func(finding.Finding)) (res
 	for _, n := range c.dir.Notices() {
 		report(finding.Finding{Kind: finding.BadPositions, Severity: finding.Warning, File: n.File, Text: n.Text})
 	}
-	if text := readAt(s.FS(), archive.LossFile, 0, 4096); len(text) > 0 {
+	if text := readAt(s.fsys, archive.LossFile, 0, 4096); len(text) > 0 {
 		report(finding.Finding{Kind: finding.LostEarlier, Severity: finding.Error, File: archive.LossFile, Text: archive.DescribeLoss(string(text))})
 	}
 	res.Spans = map[Name]Span{}
@@ -58,17 +58,17 @@ func Compaction(ctx context.Context, s Store, report func(finding.Finding)) (res
 }
 
 type compaction struct {
-	store  Store
+	store  *Store
 	dir    *archive.PinnedDir
 	topics []string
 }
 
-func openCompaction(s Store) (*compaction, error) {
-	dir, err := archive.OpenPinned(s.FS())
+func openCompaction(s *Store) (*compaction, error) {
+	dir, err := archive.OpenPinned(s.fsys)
 	if err != nil {
 		return nil, err
 	}
-	topics, err := compacted.Topics(s.FS())
+	topics, err := compacted.Topics(s.fsys)
 	return &compaction{s, dir, topics}, err
 }
 
@@ -76,7 +76,8 @@ func openCompaction(s Store) (*compaction, error) {
 func (c *compaction) queues() []Name {
 	names := slices.Clone(c.dir.Queues())
 	for _, topic := range c.topics {
-		for _, id := range c.store.QueueIDs(topic) {
+		ids, _ := c.store.dir.QueueIDs(topic) // see Store
+		for _, id := range ids {
 			names = append(names, Name{Topic: topic, QueueID: id})
 		}
 	}
@@ -141,7 +142,7 @@ func (c *compaction) checkFiles(n Name, l *compactlog.Log, out *findings) {
 	}
 	switch _, end := l.Bounds(); {
 	case len(*out) > 0:
-	case len(files) > 0 && files[0].Start > 0 && readAt(c.store.FS(), layout.Marker, 0, 1) == nil: // only our trims remove it
+	case len(files) > 0 && files[0].Start > 0 && readAt(c.store.fsys, layout.Marker, 0, 1) == nil: // only our trims remove it
 		out.addf(finding.BadCompactionLog, finding.Error, path.Join(folders[0], mappedfile.SegmentName(0)), 0, "missing, with the queue offsets below %d", files[0].First)
 	case !c.store.Clean():
 	case c.dir.Covered(n) > end && c.dir.Covered(n) > c.store.Floor(n): // a removal may have failed to drop the position
@@ -150,7 +151,7 @@ func (c *compaction) checkFiles(n Name, l *compactlog.Log, out *findings) {
 		c.checkEnd(files[len(files)-1], out)
 	}
 	for _, dir := range folders[:2] {
-		entries, _ := c.store.FS().ReadDir(dir) // opening the log has read it
+		entries, _ := c.store.fsys.ReadDir(dir) // opening the log has read it
 		for _, e := range entries {
 			if _, ok := mappedfile.ParseSegmentName(strings.TrimSuffix(e.Name(), ".delete")); !ok && !e.IsDir() && e.Name() != archive.PlanFile {
 				out.addf(mappedfile.ForeignFile, finding.Warning, path.Join(dir, e.Name()), 0, "not a file of a compaction log")
@@ -162,7 +163,7 @@ func (c *compaction) checkFiles(n Name, l *compactlog.Log, out *findings) {
 // checkEnd looks at the newest pair of a stopped store, where opening takes anything for the trace of a crash.
 func (c *compaction) checkEnd(last compactlog.File, out *findings) {
 	at := int64(last.Records-1) * compactlog.UnitSize
-	if u, ok := compactlog.DecodeUnit(readAt(c.store.FS(), last.Units, at, compactlog.UnitSize)); !ok || u.QueueOffset != last.End-1 {
+	if u, ok := compactlog.DecodeUnit(readAt(c.store.fsys, last.Units, at, compactlog.UnitSize)); !ok || u.QueueOffset != last.End-1 {
 		out.addf(finding.BadCompactedUnits, finding.Error, last.Units, at, "the unit of queue offset %d is missing or wrong", last.End-1)
 	}
 	if last.Full {
@@ -174,8 +175,8 @@ func (c *compaction) checkEnd(last compactlog.File, out *findings) {
 // roundSeverity tells a swap of files that has stopped from one that is under way. Pinning has already waited for its end, which
 // is enough for RocketMQ's. Ours also waits for the disk.
 func (c *compaction) roundSeverity(folder string) finding.Severity {
-	entries, _ := c.store.FS().ReadDir(folder) // opening the log has read it
-	units, _ := c.store.FS().ReadDir(compactlog.UnitRoot + strings.TrimPrefix(folder, compactlog.LogRoot))
+	entries, _ := c.store.fsys.ReadDir(folder) // opening the log has read it
+	units, _ := c.store.fsys.ReadDir(compactlog.UnitRoot + strings.TrimPrefix(folder, compactlog.LogRoot))
 	for _, e := range append(entries, units...) {
 		info, err := e.Info()
 		leftByRocketMQ := strings.HasSuffix(e.Name(), ".delete")

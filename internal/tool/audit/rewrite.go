@@ -35,7 +35,7 @@ type Loss struct{ From, To, NextReadable int64 }
 
 // Rewrite makes a sound copy of each faulty compaction log in the empty store to, or only a description if to is nil. Damaged and
 // missing records come from the commit log. Those that it no longer has are dropped. Nobody may write to the store meanwhile.
-func Rewrite(ctx context.Context, s Store, to mappedfile.FS) (res Rewritten, _ error) {
+func Rewrite(ctx context.Context, s *Store, to mappedfile.FS) (res Rewritten, _ error) {
 	c, err := openCompaction(s)
 	if err != nil {
 		return res, err
@@ -82,8 +82,8 @@ type rewriter struct {
 	stale bool // the rest of the old log belongs to a former topic of this name
 }
 
-func (w *rewriter) run(ctx context.Context, s Store, n Name, to mappedfile.FS) (err error) {
-	l, err := openLog(s.FS(), n, compactlog.Options{ReadOnly: true})
+func (w *rewriter) run(ctx context.Context, s *Store, n Name, to mappedfile.FS) (err error) {
+	l, err := openLog(s.fsys, n, compactlog.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // Tiered checks tiered storage, if the store has any. It continues after an error.
-func Tiered(ctx context.Context, s Store, o tiered.Options, report func(finding.Finding)) (res Result, failure error) {
+func Tiered(ctx context.Context, s *Store, o tiered.Options, report func(finding.Finding)) (res Result, failure error) {
 	t := &tieredCheck{store: s, options: o}
 	defer func() { _ = t.dir.Close() }() // only read
 	failure = t.confirm(report, t.checkWhole)
@@ -38,7 +38,7 @@ func Tiered(ctx context.Context, s Store, o tiered.Options, report func(finding.
 }
 
 type tieredCheck struct {
-	store   Store
+	store   *Store
 	options tiered.Options
 	dir     *tiered.Dir
 
@@ -53,7 +53,7 @@ func (t *tieredCheck) confirm(report func(finding.Finding), part func() error) (
 		t.findings, t.records, t.span, err = nil, 0, (Span{}), nil
 		if look > 0 || t.dir == nil {
 			_ = t.dir.Close() // only read
-			t.dir, err = tiered.Open(t.store.FS(), t.options)
+			t.dir, err = tiered.Open(t.store.fsys, t.options)
 		}
 		if _, lost := errors.AsType[*tiered.NotFoundError](err); lost {
 			t.addf(finding.NotRead, finding.Warning, tiered.MetadataFile, 0, "%v", err)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
@@ -38,7 +37,7 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 		defer func() { _ = safefile.RemoveAll(r.fsys, scratch) }() // a leftover only costs space
 		made = derive.Sub(r.fsys, scratch)
 	}
-	store := check.AuditStore(ctx, r.dir)
+	store := audit.Open(ctx, r.dir)
 	res, err := audit.Rewrite(ctx, store, made)
 	store.Close()
 	if err != nil {
