@@ -583,6 +583,30 @@ func TestKeptDeadLettersStayDead(t *testing.T) {
 	})
 }
 
+func TestADeadLetterThatIsKeptOnlyAsAJobOfAnotherGroupStaysDead(t *testing.T) {
+	withKeeper(t, rocketstore.Options{Dialect: "5.3"}, func(t *testing.T, k *keeper) {
+		const letters = names.DeadLetterPrefix + "workers"
+		k.close()
+		k.opts.Retention.TopicAge = func(string) time.Duration { return time.Hour }
+		k.open()
+		q := k.queue("workers", workqueue.Options{})
+		for _, body := range []string{"held", "done"} {
+			require.NoError(t, k.take(q, body).RejectFor(t.Context(), errors.New("bad")))
+		}
+		operators, err := workqueue.Open(k.Store, letters, "operators", &workqueue.Options{Invisible: 2 * day})
+		require.NoError(t, err)
+		k.receive(operators, "held")
+		require.NoError(t, k.receive(operators, "done").Ack(t.Context()))
+		k.wait(3 * time.Hour)
+		k.pass()
+		require.Empty(t, k.served(letters))
+		k.close()
+		k.both(func(k *keeper) {
+			require.Equal(t, []string{`dead 0:0 held attempt 1 "bad"`}, k.list(k.queue("workers", workqueue.Options{}), workqueue.Dead))
+		})
+	})
+}
+
 func TestARecordThatIsKeptForOneOfItsQueuesDoesNotReturnToTheOther(t *testing.T) {
 	withKeeper(t, rocketstore.Options{Dialect: "5.3", RecordCRC: true}, func(t *testing.T, k *keeper) {
 		const trimmed, whole, empty = "%LMQ%trimmed", "%LMQ%whole", "%LMQ%empty"
