@@ -5,13 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -19,7 +23,8 @@ import (
 
 // VerifyOptions configure [Listing.Verify]. The zero value works.
 type VerifyOptions struct {
-	// Store is a store directory whose log is compared with the backup. That finds repairs, which an upload does not notice.
+	// Store is a store directory whose log and kept files are compared with the backup. That finds repairs, which an upload does
+	// not notice. The kept files are fetched a second time for it.
 	Store fs.FS
 	// Progress receives the bytes fetched, and their total.
 	Progress func(done, total int64)
@@ -87,6 +92,9 @@ func (v *verifier) checkAll(ctx context.Context, store fs.FS) error {
 	}
 	if err == nil && store != nil && v.segmentSize > 0 {
 		err = v.compare(ctx, all, mappedfile.IOFS(store))
+	}
+	if err == nil && store != nil && len(v.States) > 0 {
+		err = v.compareKept(ctx, mappedfile.IOFS(store))
 	}
 	if len(all) > 1 {
 		v.warnf("%v: %s", ErrAmbiguous, describe(all))
@@ -332,6 +340,55 @@ func (v *verifier) hasRecordAt(store mappedfile.FS, physical int64) bool {
 }
 
 var errDiffers = errors.New("the store has other bytes there; check the store, and after a repair or an erase back it up to a new prefix")
+
+// compareKept reports the kept files of the newest state that have other bytes in a store. An upload knows a kept file by its entry
+// in the list, so it does not notice that a damaged one was put back.
+func (v *verifier) compareKept(ctx context.Context, store mappedfile.FS) error {
+	s, err := v.State(ctx, Newest(v.States))
+	if err != nil || !s.HasKept() {
+		return unlessReported(err)
+	}
+	stored, err := s.KeptList(v.Fetch(ctx))
+	if err != nil {
+		return unlessReported(err)
+	}
+	own, err := kept.ReadList(store)
+	if err != nil {
+		return err
+	}
+	for _, f := range stored.Files {
+		twin, ok := own.Twin(f)
+		if !ok {
+			continue
+		}
+		if same, err := hasBytes(store, twin, s.File(f.Name()).Reader(v.Fetch(ctx))); unlessReported(err) != nil {
+			return err
+		} else if !same && err == nil {
+			v.problemf("%s: %v", twin.Name(), errDiffers)
+		}
+	}
+	return ctx.Err()
+}
+
+// unlessReported drops the error of an object that readAll has met too, and that of a file which a pass has deleted meanwhile.
+func unlessReported(err error) error {
+	if Unreadable(err) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, pack.ErrKey) {
+		return nil
+	}
+	return err
+}
+
+// hasBytes reports whether a kept file of a store equals its copy.
+func hasBytes(store mappedfile.FS, f kept.File, copied io.ReaderAt) (bool, error) {
+	own, err := store.OpenFile(f.Name(), os.O_RDONLY, 0)
+	if err != nil {
+		return false, err
+	}
+	want, got := xxhash.New(), xxhash.New()
+	_, ownErr := io.Copy(want, io.NewSectionReader(own, 0, f.Size()))
+	_, err = io.Copy(got, io.NewSectionReader(copied, 0, f.Size()))
+	return want.Sum64() == got.Sum64(), errors.Join(cmp.Or(ownErr, err), own.Close())
+}
 
 // differences returns the packs that differ from a store's segments, and the bytes of those that are equal.
 func (h *History) differences(ctx context.Context, store mappedfile.FS) (different []Pack, equal int64, _ error) {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -137,6 +138,31 @@ func TestVerifyAndRestoreNoticeALostKeptFile(t *testing.T) {
 		s = s.without(object)
 		s.upload()
 		require.Equal(t, "abc", s.restore(backup.Point{}).letters())
+	})
+}
+
+func TestVerifyNoticesAKeptFileThatWasPutBack(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.keep("abc")
+		require.NoError(t, s.Close(s.ctx))
+		name := s.keptFiles()[0].Name()
+		good, err := os.ReadFile(filepath.Join(s.dir, name))
+		require.NoError(t, err)
+		bad := slices.Clone(good)
+		bad[100] ^= 1
+		require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), bad, 0o600))
+		require.NoError(t, s.backup.Upload(s.ctx, s.dir))
+		problems := func(s *site) string {
+			v, err := s.backup.Verify(s.ctx, history.VerifyOptions{Store: os.DirFS(s.dir)})
+			require.NoError(t, err)
+			return strings.Join(v.Problems, "\n")
+		}
+		require.Empty(t, problems(s))
+
+		require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), good, 0o600))
+		require.NoError(t, s.backup.Upload(s.ctx, s.dir))
+		require.Contains(t, problems(s), name+": the store has other bytes there")
+		require.NotContains(t, problems(s.without(s.bucket.Names("file/")[0])), "other bytes", "a lost object is reported once")
 	})
 }
 

@@ -10,8 +10,10 @@ import (
 	"iter"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -62,6 +64,27 @@ func (s *State) Objects() iter.Seq[string] {
 
 // HasKept reports whether the state has kept files.
 func (s *State) HasKept() bool { return slices.ContainsFunc(s.Files, File.IsKept) }
+
+// File returns the file with a name, or an empty one without a name.
+func (s *State) File(name string) *File {
+	if i, ok := slices.BinarySearchFunc(s.Files, name, func(f File, name string) int { return strings.Compare(f.Name, name) }); ok {
+		return &s.Files[i]
+	}
+	return new(File)
+}
+
+// KeptList returns the list of the kept files, which is empty if the state has none.
+func (s *State) KeptList(fetch Fetch) (*kept.List, error) {
+	f := s.File(layout.KeptList)
+	if f.Name == "" {
+		return kept.NewList(0, nil, nil), nil
+	}
+	content, err := io.ReadAll(io.NewSectionReader(f.Reader(fetch), 0, min(f.Size, layout.Limit(f.Name))))
+	if err != nil {
+		return nil, err
+	}
+	return kept.DecodeList(content)
+}
 
 // IsKept reports whether the file is a kept file or their list.
 func (f File) IsKept() bool { return layout.IsKept(f.Name) }

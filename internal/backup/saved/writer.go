@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"hash"
-	"io"
 	"maps"
 	"path"
 	"regexp"
@@ -14,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
-	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
@@ -47,25 +45,14 @@ func NewWriter(earlier *Writer, store func(content []byte) (object string, err e
 
 // KeptOf returns an earlier writer that has the kept files of a stored state. A new uploader then need not read them again.
 func KeptOf(s *State, fetch Fetch) (*Writer, error) {
-	w, files := NewWriter(nil, nil), map[string]File{}
-	for _, f := range s.Files {
-		files[f.Name] = f
-	}
-	stored, ok := files[layout.KeptList]
-	if !ok {
-		return w, nil
-	}
-	content, err := io.ReadAll(io.NewSectionReader(stored.Reader(fetch), 0, min(stored.Size, layout.Limit(stored.Name))))
+	list, err := s.KeptList(fetch)
 	if err != nil {
 		return nil, err
 	}
-	list, err := kept.DecodeList(content)
-	if err != nil {
-		return nil, err
-	}
+	w := NewWriter(nil, nil)
 	for _, f := range list.Files {
-		if files[f.Name()].Size == f.Size() {
-			w.files[f.Name()] = entry{File: files[f.Name()], version: snapshot.KeptVersion(f)}
+		if stored := s.File(f.Name()); stored.Size == f.Size() {
+			w.files[f.Name()] = entry{File: *stored, version: snapshot.KeptVersion(f)}
 		}
 	}
 	return w, nil

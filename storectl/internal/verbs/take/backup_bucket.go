@@ -163,10 +163,10 @@ func backupVerifyVerb(a *cli.App) *cobra.Command {
 		Short: "Fetch and check every object",
 		Long: `Fetch and check every object of a backup. The exit status is 1 if one is changed or missing.
 It is 2 if one could not be checked, as without the right to read it, its key, or a thaw.
---store also compares the backup with a store's log. That finds repairs, which an upload does not notice.`,
+--store also compares the backup with a store's log and kept files. That finds repairs, which an upload does not notice.`,
 		Args: cobra.ExactArgs(1),
 	}
-	store := cmd.Flags().String("store", "", "compare with the log of this store directory")
+	store := cmd.Flags().String("store", "", "compare with the log and the kept files of this store directory")
 	flags.AddLogDirs(cmd, &r.LogDirs)
 	return onBackup(cmd, func(b *backups.Backup) error {
 		switch {
