@@ -38,9 +38,7 @@ type FollowOptions struct {
 // Follow closes conn and always returns an error. Call it again with a new connection to continue, unless the error is
 // [ErrBehind], [ErrInvalid] or a [*DivergedError].
 func Follow(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FollowOptions) error {
-	if o == nil {
-		o = &FollowOptions{}
-	}
+	o = cmp.Or(o, &FollowOptions{})
 	store := (*assembly.Store)(s)
 	last, err := store.LastRecord(ctx)
 	if err != nil {

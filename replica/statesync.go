@@ -118,12 +118,8 @@ func (l *link) fetch(ctx context.Context, name string, request int64, adopt func
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	source := statesync.Source{Addr: l.master.addr, Open: func() (io.ReadWriteCloser, error) { return l.request(ctx, request) }}
-	f := statesync.Fetch{Name: name, Wanted: func() bool { return !done }, Sources: func() []statesync.Source { return []statesync.Source{source} }}
-	f.Adopt = func(from io.Reader) error {
-		err := adopt(from)
-		done = err == nil
-		return err
-	}
+	f := statesync.Fetch{Name: name, Adopt: adopt, Sources: func() []statesync.Source { return []statesync.Source{source} }}
+	f.Wanted = func() bool { return !f.Adopted }
 	f.Failed = func(err error) {
 		if l.Logger != nil && ctx.Err() == nil {
 			l.Logger.Warn("the copy may lack old keys and values; will retry", "err", err)
@@ -131,12 +127,12 @@ func (l *link) fetch(ctx context.Context, name string, request int64, adopt func
 	}
 	err = f.Run(ctx)
 	for n := 1; l.UntilCaughtUp && n < lastAttempts; n++ {
-		if err != nil || done || !wait.For(ctx, lastPause) {
+		if err != nil || f.Adopted || !wait.For(ctx, lastPause) {
 			break
 		}
 		err = f.Run(ctx)
 	}
-	return done, err
+	return f.Adopted, err
 }
 
 // request returns a connection on which the state follows. It closes when ctx ends.

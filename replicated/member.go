@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -58,9 +59,7 @@ type Member consensus.Member
 // Start listens and returns. In the background the member opens its store, and founds, joins or resumes its group.
 // [Member.Status] shows how far it is. ctx bounds only the call, which waits until the name to listen on leads to this machine.
 func Start(ctx context.Context, o *Options) (*Member, error) {
-	if o == nil {
-		o = new(Options)
-	}
+	o = cmp.Or(o, new(Options))
 	c := &consensus.Options{
 		Dir: o.Dir, Name: o.Name, Peers: o.Peers, Self: o.Self, BindAddress: o.BindAddress, Allowed: o.Allowed, Protection: o.Protection,
 		Store: o.Store, ElectionTimeout: o.ElectionTimeout, Logger: o.Logger,

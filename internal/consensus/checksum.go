@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -75,9 +76,7 @@ func isForeign(own, agreed []byte) bool {
 	for len(agreed) > 0 {
 		want, _ := commitlog.Decode(agreed) // fails for a blank
 		size := blankSize(agreed)
-		if size == 0 {
-			size = int(want.Size)
-		}
+		size = cmp.Or(size, int(want.Size))
 		if size <= 0 || !bytes.HasPrefix(own, agreed[:size]) {
 			got, err := commitlog.Decode(own)
 			if err != nil {

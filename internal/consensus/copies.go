@@ -87,9 +87,9 @@ func (p *copies) isFinal(c *peerrepair.Comparison, seg peerrepair.Segment) bool 
 func (p *copies) ask(use func(peerrepair.Peer) error) bool {
 	slices.SortFunc(p.sources, func(a, b Status) int { return cmp.Compare(b.LogEnd, a.LogEnd) })
 	return slices.ContainsFunc(p.sources, func(source Status) bool {
-		conn, peer, err := p.open(&source)
+		conn, err := p.source(&source, request{Verb: verbCompare}).Open()
 		if err == nil {
-			err = use(peer)
+			err = use(peerrepair.Ask(conn))
 			_ = conn.Close() // only questions were sent
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -104,13 +104,13 @@ func (p *copies) compare(l peerrepair.Log, s peerrepair.Span) (*peerrepair.Compa
 	var peers []peerrepair.Peer
 	unheard := p.unheard
 	for _, source := range p.sources {
-		conn, peer, err := p.open(&source)
+		conn, err := p.source(&source, request{Verb: verbCompare}).Open()
 		if err != nil {
 			unheard = err
 			continue
 		}
 		defer func() { _ = conn.Close() }() // only questions were sent
-		peers = append(peers, peer)
+		peers = append(peers, peerrepair.Ask(conn))
 	}
 	c, err := &peerrepair.Comparison{Next: s.End}, error(nil)
 	if len(peers) > 0 || unheard == nil {
@@ -120,16 +120,6 @@ func (p *copies) compare(l peerrepair.Log, s peerrepair.Span) (*peerrepair.Compa
 		c.Unheard = fmt.Errorf("%w: %w", errUnheard, unheard)
 	}
 	return c, err
-}
-
-// open connects to a source.
-func (p *copies) open(source *Status) (net.Conn, peerrepair.Peer, error) {
-	conn, _, err := connect(p.ctx, p.from, source.Addr, request{Verb: verbCompare, ID: source.ID})
-	if err != nil {
-		return nil, nil, err
-	}
-	conn = compareConn{p.own(conn), callTimeout}
-	return conn, peerrepair.Ask(conn), nil
 }
 
 // checkCompare returns an error unless the caller means this member.

@@ -104,7 +104,7 @@ func (s *state) advance(b []byte, segmentSize int64) error {
 
 // blankSize returns the length of the blank at the start of b, or 0 if there is none.
 func blankSize(b []byte) int {
-	if len(b) < commitlog.BlankSize || binary.BigEndian.Uint32(b[4:]) != commitlog.MagicBlank {
+	if !commitlog.IsBlank(b) {
 		return 0
 	}
 	return int(min(int64(binary.BigEndian.Uint32(b)), int64(len(b))))

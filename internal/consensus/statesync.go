@@ -22,16 +22,10 @@ type wantedState struct {
 // syncState asks the other members until the state is no longer wanted.
 func (m *Member) syncState(target *state, w *wantedState) error {
 	m.setWaiting(w.waiting)
-	done := false
-	fetch := statesync.Fetch{Name: w.name, Failed: m.warnOnce, Pause: m.opts.ElectionTimeout}
-	fetch.Wanted = func() bool { return !done && (w.once || exists(filepath.Join(m.opts.Dir, w.file))) }
+	fetch := statesync.Fetch{Name: w.name, Adopt: w.adopt, Failed: m.warnOnce, Pause: m.opts.ElectionTimeout}
+	fetch.Wanted = func() bool { return !fetch.Adopted && (w.once || exists(filepath.Join(m.opts.Dir, w.file))) }
 	if w.once {
 		fetch.Pause = 0
-	}
-	fetch.Adopt = func(from io.Reader) error {
-		err := w.adopt(from)
-		done = err == nil
-		return err
 	}
 	fetch.Sources = func() (list []statesync.Source) {
 		start, _ := m.store.Load().Bounds()

@@ -27,7 +27,7 @@ type Source struct {
 // Fetch is the work of getting one kind of state.
 type Fetch struct {
 	Name string
-	// Wanted reports whether the state is still needed.
+	// Wanted reports whether the state is still needed. It may look at Adopted.
 	Wanted func() bool
 	// Sources returns whom to ask in a round, the best first.
 	Sources func() []Source
@@ -37,6 +37,8 @@ type Fetch struct {
 	Failed func(error)
 	// Pause is the time between two rounds. With 0 there is only one round, after which the state may still be wanted.
 	Pause time.Duration
+	// Adopted tells whether the last call of Adopt has succeeded. Run sets it.
+	Adopted bool
 }
 
 // Run asks one source after another, until the state is no longer wanted. It returns only errors of the own store and of ctx.
@@ -58,6 +60,7 @@ func (f *Fetch) ask(s Source) error {
 	from, err := s.Open()
 	if err == nil {
 		err = f.Adopt(from)
+		f.Adopted = err == nil
 		_ = from.Close() // checksums show that nothing is missing
 		if err != nil && !errors.Is(err, compactor.ErrTransfer) {
 			return fmt.Errorf("copy the %s: %w", f.Name, err)
