@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -433,12 +434,7 @@ func (l *Log) writeRaw(b []byte) error {
 // only one receiver. For an append that waits for a sync, the signal comes with that sync.
 func (l *Log) Grown() <-chan struct{} { return l.grown }
 
-func (l *Log) signalGrown() {
-	select {
-	case l.grown <- struct{}{}:
-	default:
-	}
-}
+func (l *Log) signalGrown() { wait.Signal(l.grown) }
 
 // Sync makes all earlier appends durable. For the checkpoint, it returns the end that it covered and the store time of the
 // last covered record (0 if unknown).

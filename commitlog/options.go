@@ -76,10 +76,7 @@ type Options struct {
 const MinSegmentSize = mappedfile.PageSize
 
 func (o *Options) withDefaults() (Options, error) {
-	var c Options
-	if o != nil {
-		c = *o
-	}
+	c := *cmp.Or(o, new(Options))
 	c.SegmentSize = cmp.Or(c.SegmentSize, 1<<30)
 	c.FlushEvery = cmp.Or(c.FlushEvery, 500*time.Millisecond)
 	c.FlushPages = cmp.Or(c.FlushPages, 4)
@@ -88,9 +85,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if c.Now == nil {
 		c.Now = new(clock).now // guarded by appendMu
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	var errs []error
 	if c.SegmentSize < MinSegmentSize {
 		errs = append(errs, remedy.Errorf("commitlog: %v %d: must be at least %d", remedy.Option("SegmentSize"), c.SegmentSize, MinSegmentSize))

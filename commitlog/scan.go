@@ -155,10 +155,8 @@ func (s *Scanner) fetchAhead(size int) {
 func (s *Scanner) stop(err error) bool {
 	s.ending = EndDamage
 	s.err = err
-	for _, wrong := range []error{ErrMagic, ErrSize, ErrPlace, ErrCRC, ErrTorn} {
-		if errors.Is(err, wrong) {
-			s.err = &mappedfile.CorruptError{File: s.file, Offset: s.pos, Err: err}
-		}
+	if onlyReadError(err) == nil {
+		s.err = &mappedfile.CorruptError{File: s.file, Offset: s.pos, Err: err}
 	}
 	return false
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 )
 
 // pending holds the bytes that are appended, but not written yet.
@@ -102,16 +103,16 @@ func (l *Log) roll(u Unit, raw []byte) error {
 // writeEndMarks durably marks both files of a pair as full. Either file may be missing.
 func (l *Log) writeEndMarks(p *pair) error {
 	blank := commitlog.AppendBlank(nil, int(l.dir.sizes.Log-p.Bytes))
-	if err := unlessMissing(l.files.write(p.Log, blank, p.Bytes)); err != nil {
+	if err := volume.UnlessMissing(l.files.write(p.Log, blank, p.Bytes)); err != nil {
 		return err
 	}
-	if err := unlessMissing(l.files.write(p.Units, endUnit(), int64(p.Records)*UnitSize)); err != nil {
+	if err := volume.UnlessMissing(l.files.write(p.Units, endUnit(), int64(p.Records)*UnitSize)); err != nil {
 		return err
 	}
-	if err := unlessMissing(l.files.sync(p.Log)); err != nil {
+	if err := volume.UnlessMissing(l.files.sync(p.Log)); err != nil {
 		return err
 	}
-	return unlessMissing(l.files.sync(p.Units))
+	return volume.UnlessMissing(l.files.sync(p.Units))
 }
 
 // Flush writes the appended records, without waiting for the disk.

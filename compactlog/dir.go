@@ -101,7 +101,14 @@ func (d *Dir) Sizes() Sizes { return d.sizes }
 func (d *Dir) Notices() []Notice { return d.notices }
 
 // Covered returns what [PositionFile] claims for [Log.Covered]. It is beyond the end of a log that has lost files.
-func (d *Dir) Covered(n Name) int64 { return d.covered(n) }
+func (d *Dir) Covered(n Name) int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if last, ok := d.positions[n.positionKey()]; ok && isOffset(last) {
+		return last + 1
+	}
+	return 0
+}
 
 func listQueues(fsys mappedfile.FS) (names []Name, failure error) {
 	if e, err := entryOf(fsys, Root); e == nil || !isFolder(e) {
@@ -211,17 +218,8 @@ func (d *Dir) loadPositions() (notices []Notice, _ error) {
 	return notices, nil
 }
 
-func (d *Dir) covered(n Name) int64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if last, ok := d.positions[n.positionKey()]; ok && isOffset(last) {
-		return last + 1
-	}
-	return 0
-}
-
 func (d *Dir) setCovered(n Name, end int64) error {
-	if d.covered(n) == end {
+	if d.Covered(n) == end {
 		return nil
 	}
 	d.mu.Lock()
@@ -250,7 +248,7 @@ func LowerPositions(fsys mappedfile.FS, ends map[Name]int64) ([]byte, error) {
 		return nil, err
 	}
 	for n, end := range ends {
-		if end < d.covered(n) {
+		if end < d.Covered(n) {
 			setPosition(d.positions, n, end)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	paths "github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -23,18 +24,10 @@ const (
 	chunk   = 256 << 10 // bytes that are read or written at a time
 )
 
-// unlessMissing drops the error for a file that does not exist.
-func unlessMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
 // list returns the entries of a folder, which may be missing.
 func list(fsys mappedfile.FS, dir string) ([]fs.DirEntry, error) {
 	entries, err := fsys.ReadDir(dir)
-	return entries, unlessMissing(err)
+	return entries, volume.UnlessMissing(err)
 }
 
 // entryOf returns the folder entry of a path, or nil.
@@ -161,7 +154,7 @@ func (o *openFiles) read(name string, b []byte, at int64) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	return unlessMissing(err)
+	return volume.UnlessMissing(err)
 }
 
 func (o *openFiles) write(name string, b []byte, at int64) error {
@@ -182,7 +175,7 @@ func (o *openFiles) writeDurably(name string, b []byte, at int64) error {
 
 // zeroFrom durably clears the rest of a file, which may be missing.
 func (o *openFiles) zeroFrom(name string, at int64) error {
-	return unlessMissing(o.use(name, func(f mappedfile.File) error {
+	return volume.UnlessMissing(o.use(name, func(f mappedfile.File) error {
 		const page = 4096 // a longer write might need room on a full disk
 		zeros := make([]byte, page)
 		size, err := f.Size()

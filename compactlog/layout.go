@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -68,7 +69,7 @@ func listFolder(fsys mappedfile.FS, dir string) (folder, error) {
 			info, failure := e.Info()
 			switch {
 			case failure != nil:
-				err = cmp.Or(err, unlessMissing(failure))
+				err = cmp.Or(err, volume.UnlessMissing(failure))
 			case old:
 				f.old[start] = found{name, info.Size()}
 			default:
@@ -221,11 +222,11 @@ func (l *Log) keepOnly(dir string, present folder, chosen byStart) error {
 		chosen[start] = found{name, f.length}
 	}
 	for _, start := range present.old.starts() {
-		if err := unlessMissing(fsys.Remove(present.old[start].path)); err != nil {
+		if err := volume.UnlessMissing(fsys.Remove(present.old[start].path)); err != nil {
 			return err
 		}
 	}
-	return unlessMissing(fsys.SyncDir(dir))
+	return volume.UnlessMissing(fsys.SyncDir(dir))
 }
 
 func fileName(dir string, start int64) string { return path.Join(dir, mappedfile.SegmentName(start)) }

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -100,7 +101,7 @@ func (l *Log) loadLayout(y *layout) (err error) {
 	if err := l.loadPairs(y); err != nil {
 		return err
 	}
-	l.covered = l.dir.covered(l.name)
+	l.covered = l.dir.Covered(l.name)
 	if y.plan != nil {
 		l.covered = y.plan.Covered
 	}
@@ -115,7 +116,7 @@ func (l *Log) loadLayout(y *layout) (err error) {
 	}
 	// A killed or failed writer may have added or removed files.
 	for _, dir := range []string{l.logDir, l.unitDir} {
-		if err := unlessMissing(l.dir.fsys.SyncDir(dir)); err != nil {
+		if err := volume.UnlessMissing(l.dir.fsys.SyncDir(dir)); err != nil {
 			return err
 		}
 	}
@@ -142,7 +143,7 @@ func (l *Log) loadPairs(y *layout) error {
 			return err
 		case p.Records == 0:
 			continue
-		case p.First < before.End && y.logs[start].path == "" && p.End <= max(before.End, l.dir.covered(l.name)):
+		case p.First < before.End && y.logs[start].path == "" && p.End <= max(before.End, l.dir.Covered(l.name)):
 			l.notices = l.notices[:noticed]
 			if err := l.dropForgotten(p); err != nil {
 				return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -145,7 +146,7 @@ func (l *Log) checkReplaceable(old []*pair) error {
 	}
 	for _, p := range old {
 		for _, name := range []string{p.Log, p.Units} {
-			if err := unlessMissing(l.dir.fsys.Rename(name, name)); err != nil {
+			if err := volume.UnlessMissing(l.dir.fsys.Rename(name, name)); err != nil {
 				return fmt.Errorf("cannot replace %s now; a later round tries again: %w", name, err)
 			}
 		}

@@ -2,6 +2,7 @@ package compactlog
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -87,12 +88,8 @@ const leastRatio = 5
 // SizesFor returns the sizes that RocketMQ derives from compactionMappedFileSize and compactionCqMappedFileSize.
 // Zero stands for their defaults, 100 and 10 MiB.
 func SizesFor(log, units int64) (Sizes, error) {
-	if log == 0 {
-		log = 100 << 20
-	}
-	if units == 0 {
-		units = 10 << 20
-	}
+	log = cmp.Or(log, 100<<20)
+	units = cmp.Or(units, 10<<20)
 	if units < 2*UnitSize || log < 0 || log > 1<<30 || units > 1<<28 {
 		return Sizes{}, fmt.Errorf("compaction files of %d and %d bytes: want a queue file of %d bytes to 256 MiB, and a log file of up to 1 GiB",
 			log, units, 2*UnitSize)

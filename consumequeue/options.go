@@ -34,10 +34,7 @@ type Options struct {
 
 // withDefaults returns a checked copy with the defaults filled in.
 func (o *Options) withDefaults() (Options, error) {
-	var opts Options
-	if o != nil {
-		opts = *o
-	}
+	opts := *cmp.Or(o, new(Options))
 	var errs []error
 	if opts.SegmentSize < 0 {
 		errs = append(errs, fmt.Errorf("queue segment size %d is negative", opts.SegmentSize))
@@ -51,9 +48,7 @@ func (o *Options) withDefaults() (Options, error) {
 	opts.SegmentSize = cmp.Or(opts.SegmentSize, DefaultSegmentSize)
 	opts.SegmentSize = (opts.SegmentSize + UnitSize - 1) / UnitSize * UnitSize
 	opts.MaxHole = cmp.Or(opts.MaxHole, 1<<20)
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	return opts, remedy.WrongOptions(errors.Join(errs...))
 }
 

@@ -1,6 +1,7 @@
 package consumequeue
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -51,9 +52,7 @@ func (t *Table) Sync(leastPages int) error {
 		if q.removed.Load() {
 			continue
 		}
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 		if synced := err == nil && q.segs.Flushed() >= q.segs.Written(); synced {
 			continue
 		}

@@ -1,11 +1,10 @@
 package index
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -64,10 +63,7 @@ func list(fsys mappedfile.FS, dir string) (listing, error) {
 	var l listing
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
-		return l, err
+		return l, volume.UnlessMissing(err)
 	}
 	for _, e := range entries {
 		if _, ok := ParseFileName(e.Name()); ok && e.Type().IsRegular() {

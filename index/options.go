@@ -28,21 +28,14 @@ type Options struct {
 
 // withDefaults returns a checked copy with the defaults filled in.
 func (o *Options) withDefaults() (Options, error) {
-	var r Options
-	if o != nil {
-		r = *o
-	}
+	r := *cmp.Or(o, new(Options))
 	r.Slots = cmp.Or(r.Slots, DefaultSlots)
 	r.Entries = cmp.Or(r.Entries, DefaultEntries)
 	if err := (Shape{r.Slots, r.Entries}).check(); err != nil {
 		return r, remedy.WrongOptions(fmt.Errorf("index options: %w", err))
 	}
-	if r.Dialect == nil {
-		r.Dialect = dialect.V49()
-	}
-	if r.Logger == nil {
-		r.Logger = slog.New(slog.DiscardHandler)
-	}
+	r.Dialect = cmp.Or(r.Dialect, dialect.V49())
+	r.Logger = cmp.Or(r.Logger, slog.New(slog.DiscardHandler))
 	return r, nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // background is a queue's goroutine. It reserves blocks and creates segments ahead of time, faults pages in and commits staged bytes. It runs
@@ -73,14 +75,7 @@ func (g *background) request(start int64) {
 		go g.run()
 	}
 	g.mu.Unlock()
-	g.signal()
-}
-
-func (g *background) signal() {
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(g.wake)
 }
 
 // claimSegment returns the prepared segment at start, waiting if it is being created. It returns nil if there is none.

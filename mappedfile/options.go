@@ -90,10 +90,7 @@ const (
 
 // withDefaults returns a validated copy with the defaults filled in.
 func (o *Options) withDefaults() (Options, error) {
-	var r Options
-	if o != nil {
-		r = *o
-	}
+	r := *cmp.Or(o, new(Options))
 	var errs []error
 	if r.SegmentSize <= 0 {
 		errs = append(errs, fmt.Errorf("segment size %d, must be positive", r.SegmentSize))
@@ -120,9 +117,7 @@ func (o *Options) withDefaults() (Options, error) {
 	r.StageEvery = cmp.Or(r.StageEvery, defaultStageEvery)
 	r.StageSize = cmp.Or(r.StageSize, defaultStageSize)
 	r.StageSize = int(min(int64(r.StageSize), r.SegmentSize))
-	if r.Logger == nil {
-		r.Logger = slog.New(slog.DiscardHandler)
-	}
+	r.Logger = cmp.Or(r.Logger, slog.New(slog.DiscardHandler))
 	return r, nil
 }
 

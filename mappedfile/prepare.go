@@ -1,6 +1,10 @@
 package mappedfile
 
-import "time"
+import (
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
+)
 
 // # Preparing pages
 //
@@ -151,7 +155,7 @@ func (g *background) trackAppend(from, to int64) {
 		return
 	}
 	if part > 0 && from/part != to/part {
-		g.signal()
+		wait.Signal(g.wake)
 	}
 }
 

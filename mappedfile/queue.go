@@ -184,9 +184,7 @@ func (q *Queue) Close() error {
 		err = cmp.Or(err, q.eraseTorn()) // even after a failure, because no later call can do it
 	}
 	if ahead := q.bg.cancelSegment(); ahead != nil {
-		if rerr := q.removeFile(ahead, ErrClosed); rerr != nil && err == nil {
-			err = rerr
-		}
+		err = cmp.Or(err, q.removeFile(ahead, ErrClosed))
 	}
 	q.mu.Unlock()
 	q.end()

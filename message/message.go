@@ -22,7 +22,4 @@ type Message struct {
 }
 
 // Tag returns the message's tag, or "" if it has none.
-func (m *Message) Tag() string {
-	tag, _ := m.Properties.Get(PropertyTags)
-	return tag
-}
+func (m *Message) Tag() string { return m.Property(PropertyTags) }

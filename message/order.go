@@ -18,18 +18,14 @@ const MaxOrderKey = 63
 // The key does not choose the queue, and order holds only within one: give all messages of a key the same QueueID.
 // A key that [ValidOrderKey] refuses gives an error that matches [ErrProperty].
 func (m *Message) SetOrderKey(key string) error {
-	if key == "" {
-		m.Properties = m.Properties.Delete(PropertyOrderKey)
-		return nil
-	}
-	if !ValidOrderKey(key) {
+	if key != "" && !ValidOrderKey(key) {
 		why := "it has a control character, or only spaces"
 		if len(key) > MaxOrderKey {
 			why = fmt.Sprintf("it has %d bytes", len(key))
 		}
 		return invalid("order key", key, fmt.Sprintf("%s; want 1 to %d bytes of visible text", why, MaxOrderKey))
 	}
-	return m.set(PropertyOrderKey, key)
+	return m.setOrDelete(PropertyOrderKey, key)
 }
 
 // OrderKey returns the order key, or "" if the message has none.

@@ -21,10 +21,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Names of the files in the root of a store.
-const (
-	LockFile = layout.Lock
-)
+// LockFile is the name of the lock file in the root of a store.
+const LockFile = layout.Lock
 
 // CheckpointSize is the length of the checkpoint file in bytes.
 const CheckpointSize = 4096

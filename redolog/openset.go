@@ -3,6 +3,7 @@ package redolog
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"slices"
 )
 
@@ -119,9 +120,7 @@ func (s *OpenSet) sort() {
 	if len(s.stray) == 0 {
 		return
 	}
-	for v := range s.stray {
-		s.offsets = append(s.offsets, v)
-	}
+	s.offsets = slices.AppendSeq(s.offsets, maps.Keys(s.stray))
 	s.stray = nil
 	slices.Sort(s.offsets)
 }

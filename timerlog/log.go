@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -26,7 +27,7 @@ func (f File) Name() string { return Dir + "/" + mappedfile.SegmentName(f.Start)
 func Files(fsys mappedfile.FS) ([]File, error) {
 	entries, err := fsys.ReadDir(Dir)
 	if err != nil {
-		return nil, ignoreMissing(err)
+		return nil, volume.UnlessMissing(err)
 	}
 	var files []File
 	for _, e := range entries {
@@ -165,16 +166,9 @@ func readPrecision(fsys mappedfile.FS) (int64, error) {
 	return precision, ignoreDamage(err)
 }
 
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
 func ignoreDamage(err error) error {
 	if errors.Is(err, mappedfile.ErrCorrupt) {
 		return nil
 	}
-	return ignoreMissing(err)
+	return volume.UnlessMissing(err)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -101,7 +102,7 @@ func swap(fsys mappedfile.FS, lastStart, fileSize int64) error {
 		return err
 	}
 	for _, w := range wheels {
-		if err := synced(".", ignoreMissing(fsys.Remove(w.Name))); err != nil {
+		if err := synced(".", volume.UnlessMissing(fsys.Remove(w.Name))); err != nil {
 			return err
 		}
 	}

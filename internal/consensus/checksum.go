@@ -75,8 +75,7 @@ func (sums segmentSums) firstWrong(s *assembly.Store, from, to int64) (int64, er
 func isForeign(own, agreed []byte) bool {
 	for len(agreed) > 0 {
 		want, _ := commitlog.Decode(agreed) // fails for a blank
-		size := blankSize(agreed)
-		size = cmp.Or(size, int(want.Size))
+		size := cmp.Or(blankSize(agreed), int(want.Size))
 		if size <= 0 || !bytes.HasPrefix(own, agreed[:size]) {
 			got, err := commitlog.Decode(own)
 			if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 )
 
 const (
@@ -184,10 +185,10 @@ func (d *dir) List(ctx context.Context, prefix string) iter.Seq2[Object, error] 
 						all = append(all, o)
 					}
 				}
-				return errors.Join(unlessMissing(err), ctx.Err()) // an uploader deletes its tails meanwhile
+				return errors.Join(volume.UnlessMissing(err), ctx.Err()) // an uploader deletes its tails meanwhile
 			})
 		})
-		return all, unlessMissing(err)
+		return all, volume.UnlessMissing(err)
 	})
 }
 
@@ -195,17 +196,10 @@ func (d *dir) Delete(ctx context.Context, name string) error {
 	if err := CheckName(name); err != nil {
 		return err
 	}
-	return unlessMissing(d.in(ctx, func(root *os.Root) error {
+	return volume.UnlessMissing(d.in(ctx, func(root *os.Root) error {
 		if err := root.Remove(name); err != nil {
 			return err
 		}
 		return safefile.SyncDir(filepath.Join(d.path, path.Dir(name)))
 	}))
-}
-
-func unlessMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

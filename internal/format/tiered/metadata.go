@@ -58,8 +58,6 @@ func decodeMetadata(b []byte) (metadata, error) {
 			m.readTable(r, Keys)
 		case "topicMetadataTable":
 			r.Object(func(string) { checkTopic(r) })
-		default:
-			r.Skip()
 		}
 	})
 	return m, cmp.Or(r.Err(), r.End(), missing)
@@ -70,8 +68,6 @@ func checkTopic(r *fastjson.Reader) {
 	r.Object(func(field string) {
 		if field == "topicId" {
 			r.Int64()
-		} else {
-			r.Skip()
 		}
 	})
 }
@@ -106,8 +102,6 @@ func readListed(r *fastjson.Reader) (l listed) {
 			l.size = r.Int64()
 		case "beginTimestamp":
 			l.firstTime = r.Int64()
-		default:
-			r.Skip()
 		}
 	})
 	if min(l.start, l.size) < 0 || max(l.start, l.size) >= maxStart {

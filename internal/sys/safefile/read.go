@@ -7,6 +7,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 )
 
 // ErrTooLarge reports a file that exceeds the limit for its kind. docs/tools/storectl.md lists the limits.
@@ -48,7 +50,7 @@ func Read[F Sized](fsys Opener[F], name string, limit int64) ([]byte, error) {
 func Exists[F io.Closer](fsys Opener[F], name string) (bool, error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
-		return false, unlessMissing(err)
+		return false, volume.UnlessMissing(err)
 	}
 	return true, f.Close()
 }
@@ -67,7 +69,7 @@ func Size[F Sized](fsys Opener[F], name string) (int64, error) {
 func ReadPrefix[F Sized](fsys Opener[F], name string, n int64) ([]byte, error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
-		return nil, unlessMissing(err)
+		return nil, volume.UnlessMissing(err)
 	}
 	b, err := io.ReadAll(io.NewSectionReader(f, 0, n))
 	return b, cmp.Or(err, f.Close())

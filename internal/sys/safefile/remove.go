@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 )
 
 // Remover is the part of a store's file layer that [Remove] and [RemoveAll] need.
@@ -17,7 +19,7 @@ type Remover interface {
 // Remove durably removes a file or an empty folder, which may be missing.
 func Remove(fsys Remover, name string) error {
 	if err := fsys.Remove(name); err != nil {
-		return unlessMissing(err)
+		return volume.UnlessMissing(err)
 	}
 	return fsys.SyncDir(path.Dir(name))
 }
@@ -33,18 +35,11 @@ func RemoveAll(fsys Remover, dir string) error {
 		if e.IsDir() {
 			err = cmp.Or(err, RemoveAll(fsys, name))
 		} else {
-			err = cmp.Or(err, unlessMissing(fsys.Remove(name)))
+			err = cmp.Or(err, volume.UnlessMissing(fsys.Remove(name)))
 		}
 	}
 	if err != nil {
 		return err
 	}
 	return Remove(fsys, dir)
-}
-
-func unlessMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

@@ -62,3 +62,11 @@ func BlockedByFile(fsys fs.FS, name string, err error) bool {
 	}
 	return false
 }
+
+// UnlessMissing drops the error for a file that does not exist.
+func UnlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -88,7 +88,7 @@ func (a Owner) giveIf(dir *os.Root, name string, wanted func(fs.FileInfo) bool) 
 	}
 	named, err := dir.Lstat(name)
 	if err != nil {
-		return unlessGone(err)
+		return UnlessMissing(err)
 	}
 	now, links := describe(named)
 	unsharedFile := named.Mode().IsRegular() && links == 1
@@ -98,20 +98,13 @@ func (a Owner) giveIf(dir *os.Root, name string, wanted func(fs.FileInfo) bool) 
 	}
 	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		return unlessGone(err)
+		return UnlessMissing(err)
 	}
 	opened, err := f.Stat()
 	if err == nil && os.SameFile(named, opened) { // a link may have replaced it
 		err = a.Give(f)
 	}
 	return errors.Join(err, f.Close())
-}
-
-func unlessGone(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }
 
 // MkdirAllIn is like [os.Root.MkdirAll], but the new folders belong to the account.

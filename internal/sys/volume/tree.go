@@ -57,7 +57,7 @@ func giveBelow(root *os.Root, name string, account func(name string) Owner) erro
 		entries, err = fs.ReadDir(root.FS(), name)
 	}
 	if err != nil {
-		return unlessGone(err)
+		return UnlessMissing(err)
 	}
 	for _, e := range entries {
 		if err := giveBelow(root, path.Join(name, e.Name()), account); err != nil {
