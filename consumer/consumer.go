@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
-	"github.com/rocketstore/rocketstore/producer"
 )
 
 // Consumer is a push consumer, which unlike a [Puller] shares the queues with the other members of its group. Its methods may be
@@ -45,7 +44,6 @@ type Consumer struct {
 	errs    chan error    // background errors for Messages and Poll
 
 	counters counters
-	tracer   *tracer // nil: no trace
 
 	balancing sync.Mutex // held by one rebalance
 	mu        sync.Mutex
@@ -86,9 +84,12 @@ func Start(ctx context.Context, o *Options) (*Consumer, error) {
 
 // newConsumer creates a consumer without starting it.
 func newConsumer(ctx context.Context, opts *Options) (*Consumer, error) {
-	conn, err := connect(opts.Client, &opts.ClientOptions)
-	if err != nil {
-		return nil, err
+	conn := (*client.Client)(opts.Client)
+	if conn == nil {
+		var err error
+		if conn, err = client.New(&opts.ClientOptions); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrOptions, err)
+		}
 	}
 	c := &Consumer{
 		opts: *opts, net: conn, kick: make(chan struct{}, 1), started: time.Now(), byLoop: opts.Listener == nil,
@@ -117,18 +118,6 @@ func (c *Consumer) disconnect() {
 	}
 	c.cancel()
 	c.quit()
-}
-
-// connect returns the shared client, or creates one.
-func connect(shared *producer.Client, own *ClientOptions) (*client.Client, error) {
-	if shared != nil {
-		return (*client.Client)(shared), nil
-	}
-	c, err := client.New(own)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	return c, nil
 }
 
 // start runs the setup steps that can fail and then launches the goroutines.
@@ -163,7 +152,6 @@ func (c *Consumer) start(ctx context.Context) error {
 		if err := c.opts.Trace.Start(c.listen); err != nil {
 			return fmt.Errorf("trace: %w", err)
 		}
-		c.tracer = &tracer{c, c.opts.Trace}
 	}
 	if err := c.net.RegisterConsumer(c.group, member{c}); err != nil {
 		return err
@@ -310,8 +298,8 @@ func (c *Consumer) close(ctx context.Context) error {
 	if unstored := c.unstoredOffsets(); unstored != nil {
 		err = errors.Join(err, unstored)
 	}
-	if c.tracer != nil {
-		err = errors.Join(err, c.tracer.to.Shutdown(ctx))
+	if c.opts.Trace != nil {
+		err = errors.Join(err, c.opts.Trace.Shutdown(ctx))
 	}
 	c.net.UnregisterConsumer(ctx, c.group)
 	c.disconnect()

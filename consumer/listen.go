@@ -11,7 +11,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/trace"
 )
 
 // ErrPanic is matched by the error that reports a listener's panic.
@@ -153,11 +152,8 @@ func (c *Consumer) call(b *Batch, begun time.Duration) (ended time.Duration, err
 	for _, h := range c.opts.Hooks {
 		h.Before(c.listen, b)
 	}
-	var traced []trace.Record
-	if c.tracer != nil {
-		traced = c.tracer.before(b)
-	}
-	observed := len(c.opts.Hooks) > 0 || c.tracer != nil
+	traced := c.traceBefore(b)
+	observed := len(c.opts.Hooks) > 0 || c.opts.Trace != nil
 	if observed { // the time of hooks and trace is not the listener's
 		begun = c.now()
 	}
@@ -167,9 +163,7 @@ func (c *Consumer) call(b *Batch, begun time.Duration) (ended time.Duration, err
 	if !c.byLoop && c.listen.Err() != nil {
 		c.interrupted.Store(true)
 	}
-	if c.tracer != nil {
-		c.tracer.after(traced, err, took)
-	}
+	c.traceAfter(traced, err, took)
 	c.counters.listened.Add(int64(took))
 	c.counters.batches.Add(1)
 	for _, h := range c.opts.Hooks {

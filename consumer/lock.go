@@ -142,11 +142,8 @@ func (c *Consumer) callLocks(ctx context.Context, code int32, broker string, que
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
-	defer cancel()
-	req := remoting.NewRequest(code)
-	req.Body = appendLocks(nil, c.group, c.net.ID(), queues)
-	return c.net.Do(ctx, addr, req)
+	req := remoting.NewRequest(code).With(appendLocks(nil, c.group, c.net.ID(), queues))
+	return c.net.DoWithin(ctx, lockTimeout, addr, req)
 }
 
 // appendLocks appends the body of a lock or unlock request.

@@ -138,11 +138,8 @@ func freeSlots(dir string) (free []*slot, err error) {
 // for the consumers that start next.
 func lowestOffsets(free []*slot, dir string) (map[Queue]int64, error) {
 	lowest := map[Queue]int64{}
-	last := 0
-	for i, p := range free {
-		if free[0].used.Sub(p.used) > sameStop {
-			break
-		}
+	recent := slices.DeleteFunc(slices.Clone(free), func(p *slot) bool { return free[0].used.Sub(p.used) > sameStop })
+	for _, p := range recent {
 		offsets, err := p.load(filepath.Join(dir, sharedFile))
 		if err != nil {
 			return nil, err
@@ -152,10 +149,9 @@ func lowestOffsets(free []*slot, dir string) (map[Queue]int64, error) {
 				lowest[q] = offset
 			}
 		}
-		last = i
 	}
-	for _, p := range free[:last+1] {
-		if last > 0 {
+	if len(recent) > 1 {
+		for _, p := range recent {
 			if err := p.save(lowest); err != nil {
 				return nil, err
 			}

@@ -182,10 +182,7 @@ const (
 
 // withDefaults returns a validated copy with defaults applied.
 func (o *Options) withDefaults() (Options, error) {
-	var d Options
-	if o != nil {
-		d = *o
-	}
+	d := *cmp.Or(o, &Options{})
 	errs := d.check()
 	d.From = cmp.Or(d.From, FromFirst)
 	if d.Since.IsZero() {
@@ -203,13 +200,9 @@ func (o *Options) withDefaults() (Options, error) {
 	d.MaxSpan = cmp.Or(d.MaxSpan, defaultSpan)
 	if d.Orderly {
 		d.MaxSpan = 0
+		d.MaxReconsume = cmp.Or(d.MaxReconsume, orderlyReconsume)
 	}
-	if d.MaxReconsume == 0 {
-		d.MaxReconsume = defaultReconsume
-		if d.Orderly {
-			d.MaxReconsume = orderlyReconsume
-		}
-	}
+	d.MaxReconsume = cmp.Or(d.MaxReconsume, defaultReconsume)
 	if d.Strategy == nil {
 		d.Strategy = Average{}
 	}

@@ -128,11 +128,11 @@ func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *client.S
 	if !sub.SQL || askedBefore {
 		return nil
 	}
-	req, body := remoting.NewRequest(remoting.CheckClientConfig), fastjson.OpenObject(nil)
+	body := fastjson.OpenObject(nil)
 	body.Text("clientId", c.net.ID())
 	body.Text("group", c.group)
 	body.B = client.AppendSubscription(body.Key("subscriptionData"), sub)
-	req.Body = body.Close()
+	req := remoting.NewRequest(remoting.CheckClientConfig).With(body.Close())
 	if _, err := c.net.Do(ctx, addr, req); err != nil {
 		return fmt.Errorf("check the SQL92 filter: %w", err)
 	}
@@ -250,9 +250,7 @@ func (c *Consumer) restoreTopic(m *message.Received) {
 			m.Topic = topic
 		}
 	}
-	if ns := c.net.Namespace(); ns != "" {
-		m.Topic = ns.Unwrap(m.Topic)
-	}
+	m.Topic = c.net.Namespace().Unwrap(m.Topic)
 }
 
 // deliver caches a response's messages and passes them to the workers. It returns the pause before the next pull.

@@ -45,7 +45,7 @@ func (p *queueState) awaitHalf(l limits) {
 		p.mu.Unlock()
 		return
 	}
-	drained := nextWake(&p.drained)
+	drained := p.drained.Listen()
 	p.mu.Unlock()
 	wait.Until(p.ctx, drained, pullFull)
 }

@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,10 +68,7 @@ type polled struct {
 
 // StartPull returns a puller without queues. An error matches [ErrOptions].
 func StartPull(ctx context.Context, o *PullOptions) (*Puller, error) {
-	var d PullOptions
-	if o != nil {
-		d = *o
-	}
+	d := *cmp.Or(o, &PullOptions{})
 	// The placeholder topic only satisfies validation. Assign sets the real subscriptions.
 	opts, err := (&Options{
 		NameServers: d.NameServers, ClientOptions: d.ClientOptions, Client: d.Client, Group: d.Group, From: d.From, Since: d.Since,
@@ -170,10 +168,7 @@ func (p *Puller) unassign(ctx context.Context, q *queueState) {
 // add starts reading a queue unless it is already assigned.
 func (p *Puller) add(ctx context.Context, q Queue, s *client.Subscription) error {
 	c := p.c
-	c.mu.Lock()
-	_, here := c.queues[q]
-	c.mu.Unlock()
-	if here {
+	if _, err := p.assigned(q); err == nil {
 		return nil
 	}
 	if _, err := c.net.Route(ctx, q.Topic, nil); err != nil { // also caches the broker's address

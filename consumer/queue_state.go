@@ -68,10 +68,10 @@ type queueState struct {
 	unread  int64            // last negative number assigned by keepAside
 	// unclaimed holds the messages that wait for a worker, oldest first. An orderly consumer has none.
 	unclaimed []run
-	// room is closed when pulls may continue, and arrived when a message is added. Each is nil if nobody waits.
-	room, arrived chan struct{}
-	// drained is closed when count has fallen to half. It is nil if nobody waits.
-	drained chan struct{}
+	// room rings when pulls may continue, and arrived when a message is added.
+	room, arrived wait.Bell
+	// drained rings when count has fallen to half.
+	drained wait.Bell
 	half    int
 }
 
@@ -114,7 +114,7 @@ func (p *queueState) addPulled(epoch, next int64, list []*message.Received) (num
 		p.last = m.QueueOffset
 	}
 	if len(list) > 0 {
-		wake(&p.arrived)
+		p.arrived.Ring()
 		wait.Signal(p.pulled)
 	}
 	if p.count == 0 {
@@ -153,8 +153,8 @@ func (p *queueState) resetLocked(offset int64) {
 	if p.abort != nil {
 		p.abort()
 	}
-	wake(&p.room)
-	wake(&p.drained)
+	p.room.Ring()
+	p.drained.Ring()
 }
 
 // empty reports whether the cache is empty or the epoch has ended. Otherwise it returns a channel to wait on.
@@ -164,7 +164,7 @@ func (p *queueState) empty(epoch int64) (<-chan struct{}, bool) {
 	if p.count == 0 || epoch != p.epoch {
 		return nil, true
 	}
-	return nextWake(&p.room), false
+	return p.room.Listen(), false
 }
 
 // pause stops or resumes pulling.
@@ -175,23 +175,7 @@ func (p *queueState) pause(paused bool) {
 	if paused && p.abort != nil {
 		p.abort()
 	}
-	wake(&p.room)
-}
-
-// wake notifies the waiters on c. The caller holds mu.
-func wake(c *chan struct{}) {
-	if *c != nil {
-		close(*c)
-		*c = nil
-	}
-}
-
-// nextWake returns a channel that the next wake closes. The caller holds mu.
-func nextWake(c *chan struct{}) <-chan struct{} {
-	if *c == nil {
-		*c = make(chan struct{})
-	}
-	return *c
+	p.room.Ring()
 }
 
 // markStarted records that the listener starts on messages. It returns false if any is already done or was dropped by a
@@ -264,9 +248,9 @@ func (p *queueState) dropDone() {
 		p.front++
 	}
 	p.advance()
-	wake(&p.room)
+	p.room.Ring()
 	if p.count <= p.half {
-		wake(&p.drained)
+		p.drained.Ring()
 	}
 }
 
@@ -291,13 +275,10 @@ func (p *queueState) advance() {
 	}
 }
 
-// commit raises the commit offset. It never lowers it.
+// commit raises the commit offset. It never lowers it. The caller holds mu.
 func (p *queueState) commit(offset int64) {
-	for {
-		at := p.at.Load()
-		if offset <= at || p.at.CompareAndSwap(at, offset) {
-			return
-		}
+	if offset > p.at.Load() {
+		p.at.Store(offset)
 	}
 }
 
@@ -323,7 +304,7 @@ func (p *queueState) full(l limits, queues int) (<-chan struct{}, bool) {
 	holdsTooMuch := p.count > l.count || p.bytes > l.bytes
 	tooFarAhead := func() bool { return l.span > 0 && p.span() > l.span }
 	if p.paused || holdsTooMuch || tooFarAhead() {
-		return nextWake(&p.room), true
+		return p.room.Listen(), true
 	}
 	return nil, false
 }
@@ -345,7 +326,7 @@ func (p *queueState) peek(n int) (number int64, list []*message.Received, arrive
 		list = append(list, p.entries[i].m)
 	}
 	if len(list) == 0 {
-		return 0, nil, nextWake(&p.arrived)
+		return 0, nil, p.arrived.Listen()
 	}
 	return p.base + int64(p.front), list, nil
 }

@@ -3,6 +3,7 @@ package consumer
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -25,14 +26,10 @@ func (c member) Heartbeat() client.ConsumerData {
 func (c member) MembersChanged() { c.rebalanceSoon() }
 
 // subscriptions returns the current subscriptions, sorted by topic. They are immutable.
-func (c *Consumer) subscriptions() (list []*client.Subscription) {
+func (c *Consumer) subscriptions() []*client.Subscription {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, s := range c.subs {
-		list = append(list, s)
-	}
-	slices.SortFunc(list, func(a, b *client.Subscription) int { return route.CompareText(a.Topic, b.Topic) })
-	return list
+	return slices.SortedFunc(maps.Values(c.subs), func(a, b *client.Subscription) int { return route.CompareText(a.Topic, b.Topic) })
 }
 
 // sendHeartbeat announces the subscriptions. Only then do pulls use the new versions, because a broker refuses versions

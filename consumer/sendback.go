@@ -64,13 +64,11 @@ func (c *Consumer) requestSendBack(ctx context.Context, m *message.Received, lev
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, sendBackTimeout)
-	defer cancel()
 	req := remoting.NewRequest(remoting.ConsumerSendMessageBack,
 		remoting.Int("offset", m.PhysicalOffset), remoting.String("group", c.group), remoting.Int("delayLevel", int64(level)),
 		remoting.String("originMsgId", m.ID()), remoting.String("originTopic", c.net.Namespace().Wrap(m.Topic)), remoting.Bool("unitMode", false),
 		remoting.Int("maxReconsumeTimes", int64(c.opts.MaxReconsume)), remoting.String("bname", m.BrokerName))
-	_, err = c.net.Do(ctx, addr, req)
+	_, err = c.net.DoWithin(ctx, sendBackTimeout, addr, req)
 	return err
 }
 
@@ -113,28 +111,17 @@ func (c *Consumer) resend(ctx context.Context, m *message.Received, times, level
 			remoting.String("properties", string(properties)), remoting.Int("reconsumeTimes", int64(times)), remoting.Bool("unitMode", false),
 			remoting.Int("maxReconsumeTimes", int64(most)), remoting.Bool("batch", false))
 		req.Body = m.Body
-		var resp *remoting.Command
-		resp, err = c.callWithTimeout(ctx, addr, req)
-		if err != nil {
-			continue
-		}
-		err = &network.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
-		switch resp.Code {
-		case remoting.Success, remoting.SlaveNotAvailable, remoting.FlushSlaveTimeout: // a send-back promises no slave either
+		_, err = c.net.DoWithin(ctx, sendBackTimeout, addr, req)
+		switch {
+		case err == nil, client.HasCode(err, remoting.SlaveNotAvailable, remoting.FlushSlaveTimeout): // a send-back promises no slave either
 			return nil
-		case remoting.FlushDiskTimeout: // a try at the next queue would only add a copy
+		case client.HasCode(err, remoting.FlushDiskTimeout): // a try at the next queue would only add a copy
 			return fmt.Errorf("%w: %w", errNotSynced, err)
-		case remoting.MessageIllegal:
+		case client.HasCode(err, remoting.MessageIllegal):
 			err = fmt.Errorf("%w: %w", errRejected, err)
 		}
 	}
 	return err
-}
-
-func (c *Consumer) callWithTimeout(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
-	ctx, cancel := context.WithTimeout(ctx, sendBackTimeout)
-	defer cancel()
-	return c.net.Call(ctx, addr, req)
 }
 
 // retryProperties returns the copy's properties, with its origin and delay. The retry counts go in the request header.

@@ -11,15 +11,12 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// tracer emits a trace record before and after each listener call.
-type tracer struct {
-	c  *Consumer
-	to trace.Dispatcher
-}
-
-// before traces the start of a listener call, and returns a record for each traced message of the batch.
-func (t *tracer) before(b *Batch) (records []trace.Record) {
-	call := trace.Record{Kind: trace.SubBefore, Time: time.Now().UnixMilli(), Success: true, Group: t.c.opts.Group, RequestID: t.c.net.UniqueID()}
+// traceBefore traces the start of a listener call, and returns a record for each traced message of the batch.
+func (c *Consumer) traceBefore(b *Batch) (records []trace.Record) {
+	if c.opts.Trace == nil {
+		return nil
+	}
+	call := trace.Record{Kind: trace.SubBefore, Time: time.Now().UnixMilli(), Success: true, Group: c.opts.Group, RequestID: c.net.UniqueID()}
 	for _, m := range b.Messages {
 		if m.Property(property.TraceSwitch) == "false" { // the broker wants no trace
 			continue
@@ -31,13 +28,13 @@ func (t *tracer) before(b *Batch) (records []trace.Record) {
 		records = append(records, r)
 	}
 	if records != nil {
-		t.to.Append(records...)
+		c.opts.Trace.Append(records...)
 	}
 	return records
 }
 
-// after traces the outcome of a listener call.
-func (t *tracer) after(before []trace.Record, err error, took time.Duration) {
+// traceAfter traces the outcome of a listener call.
+func (c *Consumer) traceAfter(before []trace.Record, err error, took time.Duration) {
 	if before == nil {
 		return
 	}
@@ -45,7 +42,7 @@ func (t *tracer) after(before []trace.Record, err error, took time.Duration) {
 	switch {
 	case errors.Is(err, ErrPanic):
 		code = traces.CodeException
-	case took >= t.c.opts.ConsumeTimeout:
+	case took >= c.opts.ConsumeTimeout:
 		code = traces.CodeTimeout
 	case err != nil:
 		code = traces.CodeFailed
@@ -55,5 +52,5 @@ func (t *tracer) after(before []trace.Record, err error, took time.Duration) {
 		r := &records[i]
 		r.Kind, r.Success, r.Code, r.Cost = trace.SubAfter, err == nil, code, took.Milliseconds()/int64(len(records))
 	}
-	t.to.Append(records...)
+	c.opts.Trace.Append(records...)
 }

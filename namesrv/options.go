@@ -62,13 +62,10 @@ type Options struct {
 const DefaultPort = 9876
 
 func (o *Options) withDefaults() (Options, error) {
-	var d Options
-	if o != nil {
-		d = *o
-	}
+	d := *cmp.Or(o, &Options{})
 	errs := []error{
-		remedy.NotNegative("BrokerTimeout", d.BrokerTimeout),
-		remedy.NotNegative("ScanEvery", d.ScanEvery),
+		remedy.Default("BrokerTimeout", &d.BrokerTimeout, 120*time.Second),
+		remedy.Default("ScanEvery", &d.ScanEvery, 10*time.Second),
 	}
 	if d.Port > 65535 {
 		errs = append(errs, fmt.Errorf("port %d is above 65535", d.Port))
@@ -84,8 +81,6 @@ func (o *Options) withDefaults() (Options, error) {
 	d.BindAddress = cmp.Or(d.BindAddress, "127.0.0.1")
 	d.Port = max(cmp.Or(d.Port, DefaultPort), 0)
 	d.waitTime = cmp.Or(d.waitTime, 45*time.Second)
-	d.BrokerTimeout = cmp.Or(d.BrokerTimeout, 120*time.Second)
-	d.ScanEvery = cmp.Or(d.ScanEvery, 10*time.Second)
 	d.printEvery = cmp.Or(d.printEvery, 10*time.Minute)
 	d.idle = cmp.Or(d.idle, 120*time.Second)
 	d.maxConns = cmp.Or(d.maxConns, 10_000)

@@ -111,10 +111,8 @@ func (s *pending) tryLater() {
 // evaluate is evaluateTry without the retries that would let later sends overtake a send of [Producer.AsyncInOrder].
 func (s *pending) evaluate(addr string, a *answer, took time.Duration) (Result, error, bool) {
 	result, err, again := s.evaluateTry(addr, a, took)
-	if again && err != nil && s.target.inOrder {
-		again = false
-	}
-	return result, err, again
+	mayBeOvertaken := err != nil && s.target.inOrder
+	return result, err, again && !mayBeOvertaken
 }
 
 func (s *pending) release() {
@@ -239,7 +237,7 @@ func (s *pending) complete(r Result, err error, now time.Time) {
 
 // callBack schedules the callbacks of complete sends.
 func (p *Producer) callBack(sends ...task) {
-	for _, s := range p.callbacks.submitAll(sends) {
+	for _, s := range p.callbacks.submit(sends...) {
 		go s.run() // the pool is closed, so Shutdown no longer waits
 	}
 	p.subtract(&p.sends, int64(len(sends)))

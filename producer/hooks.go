@@ -52,15 +52,10 @@ type SendContext struct {
 	tracedAt int64 // when the tracing hook saw the send begin, Unix ms
 }
 
-func (p *Producer) before(c *SendContext) {
+// runHooks calls one method of each hook.
+func (p *Producer) runHooks(when string, method func(SendHook, *SendContext) error, c *SendContext) {
 	for _, h := range p.hooks {
-		p.guard(h, "before", func() error { return h.BeforeSend(c) })
-	}
-}
-
-func (p *Producer) after(c *SendContext) {
-	for _, h := range p.hooks {
-		p.guard(h, "after", func() error { return h.AfterSend(c) })
+		p.guard(h, when, func() error { return method(h, c) })
 	}
 }
 

@@ -236,7 +236,7 @@ func (l *lane) expire() {
 
 // remove takes a send out of its load. The caller calls the result without the lock, to report the cause to the send.
 func (l *lane) remove(d *load, i int, cause error) (report func()) {
-	to, err := d.riders[i].to, givenUp(l.topic.addr, cause)
+	to, err := d.riders[i].to, remoting.GivenUp(remoting.SendMessageV2, l.topic.addr, cause)
 	d.release(i)
 	if _, sent := l.sent[d]; !sent {
 		err = fmt.Errorf("%w: %w", remoting.ErrNotSent, err)

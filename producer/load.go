@@ -171,7 +171,7 @@ func (d *load) transmit() (batch bool) {
 	var err error
 	switch {
 	case ctx.Err() != nil:
-		err = fmt.Errorf("%w: %w", remoting.ErrNotSent, givenUp(addr, ctx.Err()))
+		err = fmt.Errorf("%w: %w", remoting.ErrNotSent, remoting.GivenUp(remoting.SendMessageV2, addr, ctx.Err()))
 	case d.riders[0].mode == Oneway:
 		d.Answered(nil, p.client.Oneway(ctx, addr, &req.Command))
 	case d.async:
@@ -288,12 +288,4 @@ func (d *load) result(resp *remoting.Command) (shared *batchResult, ids string) 
 	}
 	// For a single message, our broker and 5.x answer with the unique id.
 	return &batchResult{r, r.TransactionID != "" || t.p.client.Version(t.addr) >= remoting.Version500}, r.OffsetID
-}
-
-// givenUp returns the error for a try in a load that was cancelled or has timed out.
-func givenUp(addr string, cause error) error {
-	if errors.Is(cause, context.DeadlineExceeded) {
-		return fmt.Errorf("%w: send to %s: %w", ErrTimeout, addr, cause)
-	}
-	return fmt.Errorf("send to %s: %w", addr, cause)
 }

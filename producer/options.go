@@ -132,27 +132,12 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// orDefault returns d if n is 0, 0 if n is negative, and n otherwise.
-func orDefault(n, d int) int {
-	switch {
-	case n == 0:
-		return d
-	case n < 0:
-		return 0
-	}
-	return n
-}
-
 func (o *Options) withDefaults() (Options, error) {
-	var d Options
-	if o != nil {
-		d = *o
-	}
-	err := errors.Join(client.CheckGroup(d.Group, "DEFAULT_PRODUCER"), d.check())
+	d := *cmp.Or(o, &Options{})
 	d.Dialect = cmp.Or(d.Dialect, dialect.V49())
-	d.SendTimeout = cmp.Or(d.SendTimeout, 3*time.Second)
-	d.Retries = orDefault(d.Retries, 2)
-	d.AsyncRetries = orDefault(d.AsyncRetries, d.Dialect.ClientAsyncRetries)
+	err := errors.Join(client.CheckGroup(d.Group, "DEFAULT_PRODUCER"), d.checkValues())
+	d.Retries = max(cmp.Or(d.Retries, 2), 0)
+	d.AsyncRetries = max(cmp.Or(d.AsyncRetries, d.Dialect.ClientAsyncRetries), 0)
 	if d.RetryCodes = slices.Clone(d.RetryCodes); d.RetryCodes == nil {
 		d.RetryCodes = []int32{
 			remoting.TopicNotExist, remoting.ServiceNotAvailable, remoting.SystemError, remoting.NoPermission, remoting.NoBuyerID,
@@ -162,16 +147,9 @@ func (o *Options) withDefaults() (Options, error) {
 			d.RetryCodes = append(d.RetryCodes, remoting.SystemBusy, remoting.GoAway)
 		}
 	}
-	d.MaxMessageSize = cmp.Or(d.MaxMessageSize, d.Dialect.ClientMaxBody)
 	d.CompressFrom = cmp.Or(d.CompressFrom, 4096)
 	d.CompressLevel = cmp.Or(d.CompressLevel, 5)
-	d.MaxPending = cmp.Or(d.MaxPending, d.Dialect.ClientMaxAsync)
-	d.MaxPendingBytes = cmp.Or(d.MaxPendingBytes, 256<<20)
-	d.CallbackWorkers = cmp.Or(d.CallbackWorkers, runtime.NumCPU())
 	d.DefaultTopic = cmp.Or(d.DefaultTopic, names.AutoCreateTopic)
-	d.DefaultTopicQueues = cmp.Or(d.DefaultTopicQueues, 4)
-	d.CheckWorkers = cmp.Or(d.CheckWorkers, 1)
-	d.CheckQueue = cmp.Or(d.CheckQueue, 2000)
 	d.TraceTopic = cmp.Or(strings.TrimSpace(d.TraceTopic), trace.Topic)
 	d.Hooks = slices.Clone(d.Hooks)
 	d.Logger = badnews.Or(d.Logger)
@@ -186,19 +164,19 @@ func (o *Options) withDefaults() (Options, error) {
 	return d, nil
 }
 
-// check rejects invalid values.
-func (o *Options) check() error {
+// checkValues rejects invalid values, and fills in the limits that are not set.
+func (o *Options) checkValues() error {
 	errs := []error{
-		remedy.NotNegative("SendTimeout", o.SendTimeout),
+		remedy.Default("SendTimeout", &o.SendTimeout, 3*time.Second),
 		remedy.NotNegative("TryTimeout", o.TryTimeout),
-		remedy.NotNegative("MaxMessageSize", o.MaxMessageSize),
-		remedy.NotNegative("MaxPending", o.MaxPending),
-		remedy.NotNegative("MaxPendingBytes", o.MaxPendingBytes),
+		remedy.Default("MaxMessageSize", &o.MaxMessageSize, o.Dialect.ClientMaxBody),
+		remedy.Default("MaxPending", &o.MaxPending, o.Dialect.ClientMaxAsync),
+		remedy.Default("MaxPendingBytes", &o.MaxPendingBytes, 256<<20),
 		remedy.NotNegative("PendingWait", o.PendingWait),
-		remedy.NotNegative("CallbackWorkers", o.CallbackWorkers),
-		remedy.NotNegative("DefaultTopicQueues", o.DefaultTopicQueues),
-		remedy.NotNegative("CheckWorkers", o.CheckWorkers),
-		remedy.NotNegative("CheckQueue", o.CheckQueue),
+		remedy.Default("CallbackWorkers", &o.CallbackWorkers, runtime.NumCPU()),
+		remedy.Default("DefaultTopicQueues", &o.DefaultTopicQueues, 4),
+		remedy.Default("CheckWorkers", &o.CheckWorkers, 1),
+		remedy.Default("CheckQueue", &o.CheckQueue, 2000),
 	}
 	if o.CompressLevel < -1 || o.CompressLevel > 9 {
 		errs = append(errs, remedy.Errorf("%v %d must be between -1 and 9", remedy.Option("CompressLevel"), o.CompressLevel))

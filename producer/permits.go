@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // permits bound the asynchronous sends in flight.
@@ -16,26 +18,26 @@ type permits struct {
 	mu    sync.Mutex
 	count int
 	bytes int64
-	room  chan struct{} // closed when a permit is released; nil if nobody waits
+	room  wait.Bell // rings when a permit is released
 }
 
-// acquire waits for a permit until wait elapses or a context ends. A message larger than maxBytes is admitted alone.
-func (l *permits) acquire(ctx, owner context.Context, bytes int64, wait time.Duration) (waited bool, err error) {
+// acquire waits for a permit until patience elapses or a context ends. A message larger than maxBytes is admitted alone.
+func (l *permits) acquire(ctx, owner context.Context, bytes int64, patience time.Duration) (waited bool, err error) {
 	room := l.try(bytes)
 	if room == nil {
 		return false, nil
 	}
-	if wait <= 0 {
+	if patience <= 0 {
 		return false, fmt.Errorf("%w: %d sends or %d bytes", ErrTooManyRequests, l.maxCount, l.maxBytes)
 	}
-	timer := time.NewTimer(wait)
+	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	for room != nil {
 		select {
 		case <-room:
 			room = l.try(bytes)
 		case <-timer.C:
-			return true, fmt.Errorf("%w: %d sends or %d bytes: %w: no permit within %v", ErrTooManyRequests, l.maxCount, l.maxBytes, ErrTimeout, wait)
+			return true, fmt.Errorf("%w: %d sends or %d bytes: %w: no permit within %v", ErrTooManyRequests, l.maxCount, l.maxBytes, ErrTimeout, patience)
 		case <-ctx.Done():
 			return true, errors.Join(ErrTooManyRequests, ctx.Err())
 		case <-owner.Done():
@@ -54,10 +56,7 @@ func (l *permits) try(bytes int64) <-chan struct{} {
 		l.bytes += bytes
 		return nil
 	}
-	if l.room == nil {
-		l.room = make(chan struct{})
-	}
-	return l.room
+	return l.room.Listen()
 }
 
 func (l *permits) release(bytes int64) {
@@ -65,8 +64,5 @@ func (l *permits) release(bytes int64) {
 	defer l.mu.Unlock()
 	l.count--
 	l.bytes -= bytes
-	if l.room != nil {
-		close(l.room)
-		l.room = nil
-	}
+	l.room.Ring()
 }

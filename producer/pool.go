@@ -26,15 +26,8 @@ type pool struct {
 	all     sync.WaitGroup
 }
 
-// submit schedules t. It returns false if the pool is full or closed.
-func (p *pool) submit(t task) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.add(t)
-}
-
-// submitAll schedules tasks until the pool is full or closed, and returns the rest.
-func (p *pool) submitAll(tasks []task) []task {
+// submit schedules tasks until the pool is full or closed, and returns the rest.
+func (p *pool) submit(tasks ...task) []task {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(tasks) > 0 && p.add(tasks[0]) {
@@ -43,7 +36,7 @@ func (p *pool) submitAll(tasks []task) []task {
 	return tasks
 }
 
-// add is submit for a caller that holds mu.
+// add schedules t, unless the pool is full or closed. The caller holds mu.
 func (p *pool) add(t task) bool {
 	switch {
 	case p.closed:

@@ -239,7 +239,7 @@ func (p *Producer) compress(body []byte) ([]byte, message.SysFlag, error) {
 	switch p.opts.Compression {
 	case LZ4:
 		flag |= message.FlagLZ4
-		out, err = p.stream(&p.compressors.lz4, body, func(w io.Writer) resetWriter { return lz4.NewWriter(w) })
+		out, err = stream(&p.compressors.lz4, body, func() (resetWriter, error) { return lz4.NewWriter(nil), nil })
 	case ZSTD:
 		flag |= message.FlagZSTD
 		out = p.compressors.zstd.EncodeAll(body, nil)
@@ -247,13 +247,7 @@ func (p *Producer) compress(body []byte) ([]byte, message.SysFlag, error) {
 		if p.opts.Dialect.ClientNamesCompressor {
 			flag |= message.FlagZLIB
 		}
-		out, err = p.stream(&p.compressors.zlib, body, func(w io.Writer) resetWriter {
-			z, err := zlib.NewWriterLevel(w, max(p.opts.CompressLevel, 0))
-			if err != nil {
-				panic("the options' check let a bad level through: " + err.Error())
-			}
-			return z
-		})
+		out, err = stream(&p.compressors.zlib, body, func() (resetWriter, error) { return zlib.NewWriterLevel(nil, max(p.opts.CompressLevel, 0)) })
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("compress: %w", err)
@@ -270,14 +264,15 @@ type resetWriter interface {
 	Reset(w io.Writer)
 }
 
-func (p *Producer) stream(kept *sync.Pool, body []byte, create func(w io.Writer) resetWriter) ([]byte, error) {
-	var out bytes.Buffer
+func stream(kept *sync.Pool, body []byte, create func() (resetWriter, error)) (_ []byte, err error) {
 	w, ok := kept.Get().(resetWriter)
-	if ok {
-		w.Reset(&out)
-	} else {
-		w = create(&out)
+	if !ok {
+		if w, err = create(); err != nil {
+			return nil, err
+		}
 	}
+	var out bytes.Buffer
+	w.Reset(&out)
 	if _, err := w.Write(body); err != nil {
 		return nil, err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
-	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
 
@@ -62,7 +61,7 @@ type Producer struct {
 	answers   sync.Pool      // empty channels with a capacity of one answer
 	work      sync.WaitGroup // goroutines that run blocking tries or hooks
 	checks    pool
-	requests  requests
+	requests  sync.Map // the chan *message.Received of each pending Request, by correlation id
 	stats     stats
 
 	stopping sync.Once
@@ -92,7 +91,6 @@ func New(o *Options) (*Producer, error) {
 	p.permits = permits{maxCount: opts.MaxPending, maxBytes: opts.MaxPendingBytes}
 	p.callbacks = pool{limit: opts.CallbackWorkers, queue: opts.MaxPending}
 	p.checks = pool{limit: opts.CheckWorkers, queue: opts.CheckQueue}
-	p.requests.waiting = map[string]chan *message.Received{}
 	if opts.AvoidSlow {
 		p.latencies = &latencies{brokers: map[string]fault{}}
 	}

@@ -6,34 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/message"
 )
-
-// requests holds the pending Request calls by correlation id.
-type requests struct {
-	mu      sync.Mutex
-	waiting map[string]chan *message.Received
-}
-
-func (q *requests) add(id string) chan *message.Received {
-	c := make(chan *message.Received, 1)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.waiting[id] = c
-	return c
-}
-
-func (q *requests) remove(id string) (chan *message.Received, bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	c, ok := q.waiting[id]
-	delete(q.waiting, id)
-	return c, ok
-}
 
 // Request sends a message and waits for a consumer's [Reply]. The reply expires at the context's deadline, or after
 // SendTimeout if there is none. Request returns the errors of [Producer.Send], or [ErrTimeout] if no reply arrives.
@@ -63,8 +40,9 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 	}
 	p.locals.Add(1) // a shutdown waits for the reply too
 	defer p.subtract(&p.locals, 1)
-	answer := p.requests.add(id)
-	defer p.requests.remove(id)
+	answer := make(chan *message.Received, 1)
+	p.requests.Store(id, answer)
+	defer p.requests.Delete(id)
 	if err := p.announce(ctx, asked.Topic); err != nil {
 		return nil, err
 	}
@@ -107,9 +85,9 @@ func (p *Producer) announce(ctx context.Context, topic string) error {
 
 // TakeReply implements client.Producer.
 func (p member) TakeReply(m *message.Received) bool {
-	c, ok := p.requests.remove(m.Property(property.CorrelationID))
+	c, ok := p.requests.LoadAndDelete(m.Property(property.CorrelationID))
 	if ok {
-		c <- m
+		c.(chan *message.Received) <- m
 	}
 	return ok
 }

@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
@@ -65,10 +66,7 @@ func (p *Producer) newRequest(r *prepared, q Queue, born int64, short bool) *req
 	if short {
 		names = shortNames()
 	}
-	tries := r.reconsumed
-	if tries == "" {
-		tries = "0"
-	}
+	tries := cmp.Or(r.reconsumed, "0")
 	values := [...]string{
 		p.group, r.topic, p.opts.DefaultTopic, itoa(p.opts.DefaultTopicQueues), itoa(q.QueueID), itoa(int32(r.sysFlag)),
 		strconv.FormatInt(born, 10), itoa(r.flag), r.properties, tries, "false", r.maxTries, strconv.FormatBool(r.batch), q.BrokerName,

@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -127,13 +128,10 @@ func readResult(resp *remoting.Command, status Status, q Queue, addr string) (Re
 	f := resp.Fields.Reader()
 	r := Result{
 		Status: status, OffsetID: f.Text("msgId"), Queue: q, QueueOffset: f.Int64("queueOffset"),
-		TransactionID: resp.Fields.Get("transactionId"), Region: resp.Fields.Get("MSG_REGION"),
+		TransactionID: resp.Fields.Get("transactionId"), Region: cmp.Or(resp.Fields.Get("MSG_REGION"), trace.DefaultRegion),
 		TraceOn: resp.Fields.Get("TRACE_ON") != "false", RecallHandle: resp.Fields.Get("recallHandle"), Broker: addr,
 	}
 	r.Queue.QueueID = f.Int32("queueId")
-	if r.Region == "" {
-		r.Region = trace.DefaultRegion
-	}
 	if err := f.Err(); err != nil {
 		return Result{}, fmt.Errorf("%w: broker %s: %w", errResponse, addr, err)
 	}

@@ -292,7 +292,7 @@ func (s *send) hook(q Queue, addr string) {
 		Group: s.p.group, Message: s.msg, Topic: s.prepared.topic, MessageID: s.prepared.id, Body: s.prepared.body,
 		kind: s.prepared.kind, Mode: s.mode, Queue: q, Broker: addr, Began: s.began,
 	}
-	s.p.before(s.hooks)
+	s.p.runHooks("before", SendHook.BeforeSend, s.hooks)
 }
 
 // choose returns the queue for the next try.
@@ -331,9 +331,6 @@ func (s *send) choose(ctx context.Context) (Queue, error) {
 // withoutNamespace returns the queues under the topic name that the user knows.
 func (p *Producer) withoutNamespace(queues []Queue) []Queue {
 	ns := p.client.Namespace()
-	if ns == "" {
-		return queues
-	}
 	queues = slices.Clone(queues)
 	for i := range queues {
 		queues[i].Topic = ns.Unwrap(queues[i].Topic)
@@ -403,10 +400,7 @@ func (s *send) evaluateTry(addr string, a *answer, took time.Duration) (Result, 
 		p.opts.Logger.Warn("bad send response", "topic", s.prepared.topic, "broker", addr, "err", err)
 		return Result{}, err, false
 	}
-	r.Queue.Topic = s.prepared.topic
-	if p.client.Namespace() != "" {
-		r.Queue.Topic = p.client.Namespace().Unwrap(r.Queue.Topic)
-	}
+	r.Queue.Topic = p.client.Namespace().Unwrap(s.prepared.topic)
 	if status != OK && p.opts.RetryNotStored && s.mode == Sync && s.hasTry() {
 		stored := r // the copy keeps r off the heap
 		s.stored = &stored
@@ -456,11 +450,10 @@ func (s *send) finish(r Result, err error, now time.Time) (Result, error) {
 			result := r // the copy keeps r off the heap
 			c.Result = &result
 		}
-		p.after(c)
+		p.runHooks("after", SendHook.AfterSend, c)
 	}
-	if !p.opts.Logger.Enabled(p.ctx, slog.LevelDebug) {
-		return r, err
+	if p.opts.Logger.Enabled(p.ctx, slog.LevelDebug) {
+		p.opts.Logger.Debug("send result", "topic", s.prepared.topic, "id", s.prepared.id, "status", r.Status, "tries", s.tries, "err", err)
 	}
-	p.opts.Logger.Debug("send result", "topic", s.prepared.topic, "id", s.prepared.id, "status", r.Status, "tries", s.tries, "err", err)
 	return r, err
 }

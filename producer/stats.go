@@ -130,8 +130,7 @@ func (p *Producer) Probe(ctx context.Context, brokerName string) (time.Duration,
 	if err != nil {
 		return 0, err
 	}
-	req := remoting.NewRequest(remoting.Heartbeat)
-	req.Body = p.client.HeartbeatBody()
+	req := p.client.HeartbeatRequest()
 	began := time.Now()
 	_, err = p.client.Do(ctx, addr, req)
 	return time.Since(began), err

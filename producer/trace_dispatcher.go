@@ -45,8 +45,8 @@ type dispatcher struct {
 
 	mu      sync.Mutex
 	started bool
-	closed  bool
-	stop    chan struct{}
+	running context.Context // ends with Shutdown, under mu
+	stop    context.CancelFunc
 	worker  sync.WaitGroup
 }
 
@@ -81,17 +81,16 @@ func newDispatcher(o *Options, connect ClientOptions, owner string) (*dispatcher
 	if err != nil {
 		return nil, fmt.Errorf("trace: %w", err)
 	}
-	return &dispatcher{
-		topic: o.TraceTopic, log: o.Logger, producer: p, queue: make(chan []trace.Record, traceQueue), batches: map[string]*traceBatch{},
-		stop: make(chan struct{}),
-	}, nil
+	d := &dispatcher{topic: o.TraceTopic, log: o.Logger, producer: p, queue: make(chan []trace.Record, traceQueue), batches: map[string]*traceBatch{}}
+	d.running, d.stop = context.WithCancel(context.Background())
+	return d, nil
 }
 
 // Start implements [trace.Dispatcher].
 func (d *dispatcher) Start(ctx context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.closed {
+	if d.running.Err() != nil {
 		return ErrClosed
 	}
 	if d.started {
@@ -107,15 +106,11 @@ func (d *dispatcher) Start(ctx context.Context) error {
 
 // Append implements [trace.Dispatcher].
 func (d *dispatcher) Append(event ...trace.Record) bool {
-	select {
-	case <-d.stop:
-	default:
+	if d.running.Err() == nil {
 		select {
 		case d.queue <- event:
-			select {
-			case <-d.stop: // the worker may already have exited
+			if d.running.Err() != nil { // the worker may already have exited
 				d.sweep()
-			default:
 			}
 			return true
 		default:
@@ -125,15 +120,22 @@ func (d *dispatcher) Append(event ...trace.Record) bool {
 	return false
 }
 
-// sweep discards the queued events after shutdown.
-func (d *dispatcher) sweep() {
-	for {
+// queued yields the events that are in the queue, without waiting for more.
+func (d *dispatcher) queued(yield func([]trace.Record) bool) {
+	for more := true; more; {
 		select {
-		case <-d.queue:
-			d.discard(1, "the dispatcher is shut down")
+		case event := <-d.queue:
+			more = yield(event)
 		default:
 			return
 		}
+	}
+}
+
+// sweep discards the queued events after shutdown.
+func (d *dispatcher) sweep() {
+	for range d.queued {
+		d.discard(1, "the dispatcher is shut down")
 	}
 }
 
@@ -160,20 +162,10 @@ func (d *dispatcher) run() {
 			d.gather(event)
 		case <-timer.C:
 			d.submitAll()
-		case <-d.stop:
-			d.drainQueue()
-			return
-		}
-	}
-}
-
-// drainQueue submits all queued and gathered events without waiting.
-func (d *dispatcher) drainQueue() {
-	for {
-		select {
-		case event := <-d.queue:
-			d.gather(event)
-		default:
+		case <-d.running.Done():
+			for event := range d.queued {
+				d.gather(event)
+			}
 			d.submitAll()
 			return
 		}
@@ -266,13 +258,12 @@ func (d *dispatcher) Shutdown(ctx context.Context) error {
 
 func (d *dispatcher) shutdown(ctx context.Context) error {
 	d.mu.Lock()
-	closed := d.closed
-	d.closed = true
+	closed := d.running.Err() != nil
+	d.stop()
 	d.mu.Unlock()
 	if closed {
 		return nil
 	}
-	close(d.stop)
 	d.worker.Wait()
 	d.sweep()
 	err := d.producer.Shutdown(ctx)

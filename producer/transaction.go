@@ -144,7 +144,7 @@ func (p member) CheckTransaction(addr string, req *remoting.Command, m *message.
 			p.answerCheck(addr, req, m)
 		}
 	}
-	if !p.checks.submit(taskFunc(work)) {
+	if rest := p.checks.submit(taskFunc(work)); len(rest) > 0 {
 		p.opts.Logger.Warn("transaction check dropped", "id", m.ID(), "limit", p.opts.CheckQueue) // the broker asks again
 	}
 }

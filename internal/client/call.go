@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/network"
 )
 
 // Call sends a request and returns the response, whatever its code. Errors come from package remoting or match
@@ -26,13 +28,23 @@ func (c *Client) Call(ctx context.Context, addr string, req *remoting.Command) (
 // Recycle lets a later response use the memory of one that the caller no longer needs.
 func (c *Client) Recycle(resp *remoting.Command) { c.rpc.Recycle(resp) }
 
-// Do is like Call, but returns a [*network.BrokerError] for any response other than SUCCESS.
+// Do is like Call, but returns a [*network.BrokerError] beside any response other than SUCCESS.
 func (c *Client) Do(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
 	resp, err := c.Call(ctx, addr, req)
 	if err != nil {
 		return nil, err
 	}
-	return resp, success(addr, req, resp)
+	if resp.Code != remoting.Success {
+		err = &network.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
+	}
+	return resp, err
+}
+
+// DoWithin is like Do, but waits at most for the given time.
+func (c *Client) DoWithin(ctx context.Context, limit time.Duration, addr string, req *remoting.Command) (*remoting.Command, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return c.Do(ctx, addr, req)
 }
 
 // Begin wraps [remoting.Client.Begin]. The waiter receives unwrapped errors; see [Client.Closed].

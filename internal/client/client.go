@@ -86,7 +86,8 @@ func New(o *network.ClientOptions) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	c.names = newNameServers(c, opts.NameServers)
+	c.names = &nameServers{client: c}
+	c.names.replace(opts.NameServers)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }
@@ -97,7 +98,7 @@ func (c *Client) start() {
 		c.work.Go(c.refreshLoop)
 		c.work.Go(c.heartbeatLoop)
 		if c.opts.AddressServer != "" {
-			c.work.Go(func() { c.names.followAddressServer(c.ctx) })
+			c.work.Go(c.names.followAddressServer)
 		}
 	})
 }
@@ -172,9 +173,7 @@ func unregister[T any](ctx context.Context, c *Client, members map[string]T, fie
 		all.Go(func() {
 			req := remoting.NewRequest(remoting.UnregisterClient, remoting.String("clientID", c.id), remoting.String(field, group))
 			err := grace.Do(ctx, grace.Unknown, func(ctx context.Context) error {
-				ctx, cancel := context.WithTimeout(ctx, c.opts.CallTimeout)
-				defer cancel()
-				_, err := c.Do(ctx, addr, req)
+				_, err := c.DoWithin(ctx, c.opts.CallTimeout, addr, req)
 				return err
 			})
 			if err != nil {

@@ -5,13 +5,12 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // When a master with slaves fails, one of the slaves may be elected within seconds. Routes are then refreshed every
 // electionEvery for the duration electionFor.
-//
-// This file has functions instead of methods because the methods of Client are public API.
 const (
 	electionEvery = 250 * time.Millisecond
 	electionFor   = 10 * time.Second
@@ -81,15 +80,8 @@ func hasNewMaster(known map[string]map[int64]string, r *Route) bool {
 // client expects no election. In either case, the routes are refreshed soon.
 func (c *Client) AwaitElection(ctx context.Context, elected func() bool) bool {
 	c.refreshSoon()
-	poll := time.NewTicker(electionEvery / 5)
-	defer poll.Stop()
 	for !elected() {
-		if !c.expectsElection() {
-			return false
-		}
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
+		if !c.expectsElection() || !wait.For(ctx, electionEvery/5) {
 			return false
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/network"
 )
 
@@ -23,14 +22,6 @@ var (
 	// ErrNoOffset means that the group has no offset stored for a queue.
 	ErrNoOffset = errors.New("no offset stored")
 )
-
-// success returns a [network.BrokerError] unless the response is SUCCESS.
-func success(addr string, req, resp *remoting.Command) error {
-	if resp.Code == remoting.Success {
-		return nil
-	}
-	return &network.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
-}
 
 // HasCode reports whether err is a broker's refusal with one of the codes.
 func HasCode(err error, codes ...int32) bool {

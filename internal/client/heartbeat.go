@@ -54,7 +54,7 @@ func (c *Client) heartbeatLoop() {
 func (c *Client) Heartbeat(ctx context.Context) { _ = c.Announce(ctx) }
 
 // Announce is like [Client.Heartbeat], but also returns the brokers' refusals. Network errors are only logged.
-// With addrs, it reaches only those brokers. It is a function because the methods of Client are public API.
+// With addrs, it reaches only those brokers.
 func (c *Client) Announce(ctx context.Context, addrs ...string) error {
 	m := c.groups()
 	if len(m.producers) == 0 && len(m.consumers) == 0 {
@@ -64,7 +64,7 @@ func (c *Client) Announce(ctx context.Context, addrs ...string) error {
 		c.kickHeartbeat()
 		return nil //nolint:nilerr // only refusals are returned
 	}
-	body := appendHeartbeat(nil, c.id, m)
+	req := heartbeatOf(c.id, m)
 	if len(addrs) == 0 {
 		addrs = c.heartbeatAddrs(len(m.consumers) > 0)
 	}
@@ -72,11 +72,7 @@ func (c *Client) Announce(ctx context.Context, addrs ...string) error {
 	var all sync.WaitGroup
 	for i, addr := range addrs {
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, c.opts.CallTimeout)
-			defer cancel()
-			req := remoting.NewRequest(remoting.Heartbeat)
-			req.Body = body
-			resp, err := c.Do(ctx, addr, req)
+			resp, err := c.DoWithin(ctx, c.opts.CallTimeout, addr, req)
 			if err != nil {
 				if resp != nil {
 					refusals[i] = err
@@ -95,8 +91,8 @@ func (c *Client) Announce(ctx context.Context, addrs ...string) error {
 	return errors.Join(refusals...)
 }
 
-// HeartbeatBody returns the body of a heartbeat for the current groups.
-func (c *Client) HeartbeatBody() []byte { return appendHeartbeat(nil, c.id, c.groups()) }
+// HeartbeatRequest returns a heartbeat for the current groups.
+func (c *Client) HeartbeatRequest() *remoting.Command { return heartbeatOf(c.id, c.groups()) }
 
 // heartbeatAddrs returns the brokers that receive heartbeats. Only consumers need slaves.
 func (c *Client) heartbeatAddrs(slaves bool) []string {
@@ -181,15 +177,11 @@ func (c *Client) Meet(ctx context.Context, addr string, patience time.Duration) 
 // firstHeartbeat learns a broker's version. A timeout records version 0 until the connection is lost, so that later sends
 // do not wait again.
 func (c *Client) firstHeartbeat(addr string, patience time.Duration, done chan struct{}) {
-	ctx, cancel := context.WithTimeout(c.ctx, patience)
-	defer cancel()
-	req := remoting.NewRequest(remoting.Heartbeat)
-	req.Body = c.HeartbeatBody()
-	resp, err := c.Call(ctx, addr, req)
+	resp, err := c.DoWithin(c.ctx, patience, addr, c.HeartbeatRequest())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case err == nil:
+	case resp != nil: // a refusal has the version too
 		c.trackHeartbeat(addr, resp)
 	case errors.Is(err, remoting.ErrTimeout):
 		if _, met := c.met[addr]; !met {
@@ -215,15 +207,15 @@ func (c *Client) connectionLost(addr string, _ *remoting.Conn) {
 	}
 }
 
-// appendHeartbeat appends a heartbeat body. Keys are in alphabetical order, as fastjson writes them.
-func appendHeartbeat(b []byte, id string, m members) []byte {
-	o := fastjson.OpenObject(b)
+// heartbeatOf returns a heartbeat. The keys of its body are in alphabetical order, as fastjson writes them.
+func heartbeatOf(id string, m members) *remoting.Command {
+	o := fastjson.OpenObject(nil)
 	o.Text("clientID", id)
 	o.B = fastjson.AppendArray(o.Key("consumerDataSet"), m.consumers, func(b []byte, k Consumer) []byte { return k.Heartbeat().appendJSON(b) })
 	o.B = fastjson.AppendArray(o.Key("producerDataSet"), m.producers, func(b []byte, group string) []byte {
 		return append(fastjson.AppendString(append(b, `{"groupName":`...), group), '}')
 	})
-	return o.Close()
+	return remoting.NewRequest(remoting.Heartbeat).With(o.Close())
 }
 
 func (d ConsumerData) appendJSON(b []byte) []byte {

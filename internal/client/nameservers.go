@@ -24,14 +24,6 @@ type nameServers struct {
 	current int // index of the server in use
 }
 
-func newNameServers(c *Client, servers []string) *nameServers {
-	n := &nameServers{client: c, servers: servers}
-	if len(servers) > 0 {
-		n.current = rand.IntN(len(servers))
-	}
-	return n
-}
-
 // order returns the name servers, starting with the current one.
 func (n *nameServers) order() []string {
 	n.mu.Lock()
@@ -58,7 +50,7 @@ func (n *nameServers) replace(servers []string) {
 	}
 	n.servers = servers
 	if n.current = slices.Index(servers, used); n.current < 0 {
-		n.current = rand.IntN(len(servers))
+		n.current = rand.IntN(max(len(servers), 1))
 	}
 }
 
@@ -85,9 +77,9 @@ func (n *nameServers) route(ctx context.Context, topic string) (*remoting.Comman
 		if unknown != nil {
 			limit = min(limit, time.Until(until)/time.Duration(len(servers)-i))
 		}
-		resp, err := n.fetchRoute(ctx, addr, topic, limit)
+		resp, err := n.client.DoWithin(ctx, limit, addr, remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", topic)))
 		switch {
-		case err != nil:
+		case err != nil && !HasCode(err, remoting.TopicNotExist):
 			errs = append(errs, err)
 			n.client.opts.Logger.Debug("name server", "addr", addr, "err", err)
 		case resp.Code == remoting.Success:
@@ -105,18 +97,6 @@ func (n *nameServers) route(ctx context.Context, topic string) (*remoting.Comman
 	return nil, errors.Join(errs...)
 }
 
-// fetchRoute queries one name server. Any response other than Success or TopicNotExist is an error.
-func (n *nameServers) fetchRoute(ctx context.Context, addr, topic string, limit time.Duration) (*remoting.Command, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	req := remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", topic))
-	resp, err := n.client.Call(ctx, addr, req)
-	if err == nil && resp.Code != remoting.TopicNotExist {
-		err = success(addr, req, resp)
-	}
-	return resp, err
-}
-
 // The interval, timeout and size limit for reading the address server.
 const (
 	addressEvery   = 2 * time.Minute
@@ -125,8 +105,9 @@ const (
 )
 
 // followAddressServer periodically reloads the list from the address server.
-func (n *nameServers) followAddressServer(ctx context.Context) {
-	remoting.Every(n.client.ctx, 0, addressEvery, nil, func() {
+func (n *nameServers) followAddressServer() {
+	ctx := n.client.ctx
+	remoting.Every(ctx, 0, addressEvery, nil, func() {
 		if err := n.fetchList(ctx); err != nil && ctx.Err() == nil {
 			n.client.opts.Logger.Warn("cannot fetch the name server list", "url", n.client.opts.AddressServer, "err", err)
 		}

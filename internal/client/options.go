@@ -25,10 +25,7 @@ var ErrOptions = errors.New("client options")
 const DefaultInstance = "DEFAULT"
 
 func withDefaults(o *network.ClientOptions) (network.ClientOptions, error) {
-	var d network.ClientOptions
-	if o != nil {
-		d = *o
-	}
+	d := *cmp.Or(o, &network.ClientOptions{})
 	var errs []error
 	if len(d.NameServers) == 0 && d.AddressServer == "" {
 		errs = append(errs, ErrNoNameServer)
@@ -39,16 +36,12 @@ func withDefaults(o *network.ClientOptions) (network.ClientOptions, error) {
 		}
 	}
 	errs = append(errs,
-		remedy.NotNegative("RouteEvery", d.RouteEvery),
-		remedy.NotNegative("HeartbeatEvery", d.HeartbeatEvery),
-		remedy.NotNegative("CallTimeout", d.CallTimeout),
-		remedy.NotNegative("MaxBody", d.MaxBody),
+		remedy.Default("RouteEvery", &d.RouteEvery, 30*time.Second),
+		remedy.Default("HeartbeatEvery", &d.HeartbeatEvery, 30*time.Second),
+		remedy.Default("CallTimeout", &d.CallTimeout, 3*time.Second),
+		remedy.Default("MaxBody", &d.MaxBody, 64<<20),
 	)
 	d.NameServers = slices.Clone(d.NameServers)
-	d.RouteEvery = cmp.Or(d.RouteEvery, 30*time.Second)
-	d.HeartbeatEvery = cmp.Or(d.HeartbeatEvery, 30*time.Second)
-	d.CallTimeout = cmp.Or(d.CallTimeout, 3*time.Second)
-	d.MaxBody = cmp.Or(d.MaxBody, 64<<20)
 	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
 	if !d.IP.IsValid() {
 		d.IP = ownaddr.Preferred() // only for ids; nothing binds to it

@@ -112,19 +112,12 @@ type flight struct {
 	err   error
 }
 
-func (t *routes) get(topic string) *Route {
-	if r, ok := t.table.Load(topic); ok {
-		return r.(*Route)
-	}
-	return nil
-}
-
 // Route returns a topic's route from the cache or from a name server. Concurrent callers share one lookup, which
 // continues if a caller cancels. With a fallback, an unknown topic borrows the fallback topic's route. Errors match
 // [ErrNoRoute], [ErrNoNameServer], [ErrClosed] or the context's error.
 func (c *Client) Route(ctx context.Context, topic string, fallback *Fallback) (*Route, error) {
 	good := func(r *Route) bool { return r != nil && (!r.Fallback || fallback != nil) }
-	if r := c.routes.get(topic); good(r) {
+	if r := c.Cached(topic); good(r) {
 		return r, nil
 	}
 	r, err := c.awaitRoute(ctx, topic, good)
@@ -143,7 +136,12 @@ func (c *Client) Route(ctx context.Context, topic string, fallback *Fallback) (*
 }
 
 // Cached returns a topic's cached route, or nil.
-func (c *Client) Cached(topic string) *Route { return c.routes.get(topic) }
+func (c *Client) Cached(topic string) *Route {
+	if r, ok := c.routes.table.Load(topic); ok {
+		return r.(*Route)
+	}
+	return nil
+}
 
 // Refresh fetches a topic's route from a name server, bypassing the cache.
 func (c *Client) Refresh(ctx context.Context, topic string) (*Route, error) {
@@ -158,17 +156,16 @@ func (c *Client) awaitRoute(ctx context.Context, topic string, good func(*Route)
 	c.routes.mu.Lock()
 	f := c.routes.flights[topic]
 	if f == nil {
-		if r := c.routes.get(topic); good(r) {
+		if r := c.Cached(topic); good(r) {
 			c.routes.mu.Unlock()
 			return r, nil
 		}
 		f = &flight{done: make(chan struct{})}
-		c.routes.flights[topic] = f
 		if !c.spawn(func() { c.runLookUp(topic, f) }) {
-			delete(c.routes.flights, topic)
 			c.routes.mu.Unlock()
 			return nil, ErrClosed
 		}
+		c.routes.flights[topic] = f
 	}
 	c.routes.mu.Unlock()
 	if ctx.Err() == nil { // otherwise the select could choose at random
@@ -214,7 +211,7 @@ func (c *Client) lookUp(topic string) (*Route, error) {
 		return nil, fmt.Errorf("%w: %s: %w", ErrNoRoute, topic, err)
 	}
 	r := newRoute(topic, data)
-	before := c.routes.get(topic)
+	before := c.Cached(topic)
 	if before != nil && reflect.DeepEqual(before, r) {
 		return before, nil
 	}
@@ -283,10 +280,9 @@ func (c *Client) refreshAll() {
 	if c.findAll.Load() {
 		topics[commonTopic] = true
 	}
-	c.routes.table.Range(func(topic, _ any) bool {
+	for topic := range c.routes.table.Range {
 		topics[topic.(string)] = true
-		return true
-	})
+	}
 	for _, k := range c.groups().consumers {
 		for _, s := range k.Heartbeat().Subscriptions {
 			topics[s.Topic] = true
@@ -320,10 +316,9 @@ func (c *Client) storeRoute(topic string, r *Route) {
 	t.brokers.Store(&both)
 	t.table.Store(topic, r)
 	brokers := map[string]map[int64]string{}
-	t.table.Range(func(_, r any) bool {
+	for _, r := range t.table.Range {
 		addBrokers(brokers, r.(*Route))
-		return true
-	})
+	}
 	addBrokers(brokers, r) // the newest addresses win
 	t.brokers.Store(&brokers)
 	after := t.addrs()

@@ -34,8 +34,7 @@ func Sign(c *Command, k *network.Credentials) {
 	if k.SecurityToken != "" {
 		c.Fields.Set(FieldSecurityToken, k.SecurityToken)
 	}
-	c.Fields.Delete(FieldSignature)
-	c.Fields = append(c.Fields, Field{FieldSignature, Signature(c, k.SecretKey)})
+	c.Fields.Set(FieldSignature, Signature(c, k.SecretKey))
 }
 
 // Signature computes the signature of c: Base64 of HMAC-SHA1 over the values of all ext fields except the signature, sorted
@@ -46,13 +45,7 @@ func Signature(c *Command, secretKey string) string {
 
 // digest returns the 20 bytes of the signature over all fields except the signature and the one to leave out.
 func digest(c *Command, secretKey, without string) []byte {
-	fields := make(Fields, 0, len(c.Fields))
-	for _, f := range c.Fields {
-		if f.Name == FieldSignature || f.Name == without {
-			continue
-		}
-		fields = append(fields, f)
-	}
+	fields := slices.DeleteFunc(slices.Clone(c.Fields), func(f Field) bool { return f.Name == FieldSignature || f.Name == without })
 	slices.SortStableFunc(fields, func(a, b Field) int { return strings.Compare(a.Name, b.Name) })
 	h := hmac.New(sha1.New, []byte(secretKey))
 	for i, f := range fields {

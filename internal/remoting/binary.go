@@ -4,21 +4,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
 
 // fitsBinary reports whether the binary header can hold c.
 func fitsBinary(c *Command) bool {
-	if int32(int16(c.Code)) != c.Code || int32(int16(c.Version)) != c.Version {
-		return false
-	}
-	for _, f := range c.Fields {
-		if len(f.Name) > math.MaxInt16 {
-			return false
-		}
-	}
-	return true
+	numbersFit := int32(int16(c.Code)) == c.Code && int32(int16(c.Version)) == c.Version
+	return numbersFit && !slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Name) > math.MaxInt16 })
 }
 
 func appendBinary(b []byte, c *Command) []byte {

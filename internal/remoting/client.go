@@ -42,10 +42,7 @@ type ClientOptions struct {
 }
 
 func (o *ClientOptions) withDefaults() (ClientOptions, connOptions, error) {
-	var d ClientOptions
-	if o != nil {
-		d = *o
-	}
+	d := *cmp.Or(o, &ClientOptions{})
 	s, err := (&ServerOptions{
 		Handler: d.Handler, MaxFrame: d.MaxFrame, WriteBuffer: d.WriteBuffer, Idle: d.Idle, Logger: d.Logger,
 		MaxWaiting: math.MaxInt64, // only each connection has a limit
@@ -77,9 +74,8 @@ type Client struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup // connection attempts and connections
 
-	mu     sync.Mutex
-	closed bool
-	links  map[string]*link
+	mu    sync.Mutex
+	links map[string]*link
 
 	connects atomic.Int64
 }
@@ -137,7 +133,7 @@ func (c *Client) Conn(ctx context.Context, addr string) (*Conn, error) {
 func (c *Client) link(addr string) (*link, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed {
+	if c.ctx.Err() != nil {
 		return nil, fmt.Errorf("client: %w", ErrClosed)
 	}
 	l := c.links[addr]
@@ -251,11 +247,9 @@ func (c *Client) Disconnect(addr string) {
 // arrive minutes later.
 func (c *Client) Reset(addr string) {
 	var nc net.Conn
-	c.mu.Lock()
-	if l := c.links[addr]; l != nil && l.conn != nil {
-		nc = l.conn.nc
+	if conn := c.current(addr); conn != nil {
+		nc = conn.nc
 	}
-	c.mu.Unlock()
 	if secured, ok := nc.(*tls.Conn); ok {
 		nc = secured.NetConn()
 	}
@@ -361,10 +355,18 @@ func (c *Client) Oneway(ctx context.Context, addr string, req *Command) error {
 
 // Connected reports whether there is a connection to addr.
 func (c *Client) Connected(addr string) bool {
+	conn := c.current(addr)
+	return conn != nil && conn.Err() == nil
+}
+
+// current returns the latest connection to addr, which may have ended, or nil. It does not connect.
+func (c *Client) current(addr string) *Conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := c.links[addr]
-	return l != nil && l.conn != nil && !l.ended()
+	if l := c.links[addr]; l != nil {
+		return l.conn
+	}
+	return nil
 }
 
 // Connects returns the number of connection attempts so far.
@@ -374,8 +376,7 @@ func (c *Client) Connects() int64 { return c.connects.Load() }
 // A second call does nothing. A [Waiter] must not call it.
 func (c *Client) Close() {
 	c.mu.Lock()
-	c.closed = true
-	c.mu.Unlock()
 	c.cancel()
+	c.mu.Unlock()
 	c.work.Wait()
 }

@@ -59,6 +59,12 @@ func NewRequest(code int32, fields ...Field) *Command {
 	return &Command{Code: code, Version: Version, Fields: fields}
 }
 
+// With sets the body of c, and returns c.
+func (c *Command) With(body []byte) *Command {
+	c.Body = body
+	return c
+}
+
 // Reply returns a response to c with the same opaque and codec. Its ext fields are empty but present.
 func (c *Command) Reply(code int32, fields ...Field) *Command {
 	if fields == nil {
@@ -68,11 +74,7 @@ func (c *Command) Reply(code int32, fields ...Field) *Command {
 }
 
 // ReplyWith returns a successful response to c that has a body.
-func (c *Command) ReplyWith(body []byte) *Command {
-	r := c.Reply(Success)
-	r.Body = body
-	return r
-}
+func (c *Command) ReplyWith(body []byte) *Command { return c.Reply(Success).With(body) }
 
 // Refuse returns a response to c with an error code and its text. A very long text is cut.
 func (c *Command) Refuse(code int32, format string, args ...any) *Command {

@@ -33,8 +33,6 @@ func (c *Conn) adapt(req *Command) error {
 
 // TakesSpread reports whether the broker at addr has announced SendSpreadBatch on the current connection.
 func (c *Client) TakesSpread(addr string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	l := c.links[addr]
-	return l != nil && l.conn != nil && l.conn.takesSpread.Load()
+	conn := c.current(addr)
+	return conn != nil && conn.takesSpread.Load()
 }

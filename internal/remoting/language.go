@@ -1,5 +1,7 @@
 package remoting
 
+import "slices"
+
 // Language is the sender's programming language, as its ordinal in Java's LanguageCode. A server must answer with [Java],
 // because a 3.1 client cannot decode languages that its enum does not have.
 type Language byte
@@ -39,10 +41,9 @@ func (l Language) String() string {
 
 // parseLanguage is the inverse of String. An unknown name is Other.
 func parseLanguage(name string) Language {
-	for i, n := range languageNames() {
-		if n == name {
-			return Language(i)
-		}
+	names := languageNames()
+	if i := slices.Index(names[:], name); i >= 0 {
+		return Language(i)
 	}
 	return Other
 }

@@ -15,14 +15,14 @@ type outbox struct {
 	wake  chan struct{} // has one token if there is something for the writer
 
 	mu     sync.Mutex
-	buf    []byte        // not yet taken by the writer
-	spare  []byte        // the next buf, returned by the writer
-	queued int64         // bytes put since the start
-	room   chan struct{} // closed when buf is taken; nil if no sender waits
-	taken  bool          // the writer is writing; it checks buf again afterwards
-	lent   bool          // another goroutine is writing: after grab or claim
-	ending bool          // no more puts; the writer ends when buf is empty
-	err    error         // set by close: the reason why nothing is sent any more
+	buf    []byte    // not yet taken by the writer
+	spare  []byte    // the next buf, returned by the writer
+	queued int64     // bytes put since the start
+	room   wait.Bell // rings when buf is taken
+	taken  bool      // the writer is writing; it checks buf again afterwards
+	lent   bool      // another goroutine is writing: after grab or claim
+	ending bool      // no more puts; the writer ends when buf is empty
+	err    error     // set by close: the reason why nothing is sent any more
 
 	// written counts the bytes that the network accepted. Only the writer adds to it.
 	written atomic.Int64
@@ -82,11 +82,8 @@ func (o *outbox) tryPut(c *Command, wake, eager bool) (room <-chan struct{}, end
 	}
 	crowded := len(o.buf) >= crowdedLimit && o.total.Load() > o.most
 	if len(o.buf) >= limit || crowded {
-		if o.room == nil {
-			o.room = make(chan struct{})
-		}
 		wait.Signal(o.wake) // the writer may not know about the bytes in the buffer
-		return o.room, 0, nil
+		return o.room.Listen(), 0, nil
 	}
 	o.grow(len(c.Body) + usualHeader)
 	before := len(o.buf)
@@ -139,7 +136,7 @@ func (o *outbox) drain() (b []byte, done bool) {
 func (o *outbox) cut() []byte {
 	b := o.buf
 	o.buf, o.spare = o.spare[:0], nil
-	o.freeWaiters()
+	o.room.Ring()
 	return b
 }
 
@@ -213,20 +210,12 @@ func (o *outbox) keep(b []byte) {
 	largeBuffers.Put(&b)
 }
 
-// freeWaiters wakes the senders that wait for room. The caller holds mu.
-func (o *outbox) freeWaiters() {
-	if o.room != nil {
-		close(o.room)
-		o.room = nil
-	}
-}
-
 // finish lets the writer end after it has written all waiting bytes.
 func (o *outbox) finish() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ending = true
-	o.freeWaiters()
+	o.room.Ring()
 	wait.Signal(o.wake)
 }
 
@@ -238,7 +227,7 @@ func (o *outbox) close(err error) {
 		o.err = err
 	}
 	o.buf, o.spare = nil, nil
-	o.freeWaiters()
+	o.room.Ring()
 	wait.Signal(o.wake)
 }
 

@@ -87,34 +87,20 @@ const (
 )
 
 func (o *ServerOptions) withDefaults() (ServerOptions, error) {
-	var d ServerOptions
-	if o != nil {
-		d = *o
-	}
+	d := *cmp.Or(o, &ServerOptions{})
 	errs := []error{
-		remedy.NotNegative("MaxFrame", d.MaxFrame),
-		remedy.NotNegative("MaxConns", d.MaxConns),
-		remedy.NotNegative("MaxInFlight", d.MaxInFlight),
-		remedy.NotNegative("MaxInFlightPerConn", d.MaxInFlightPerConn),
-		remedy.NotNegative("MaxFrameBytes", d.MaxFrameBytes),
-		remedy.NotNegative("WriteBuffer", d.WriteBuffer),
-		remedy.NotNegative("MaxWaiting", d.MaxWaiting),
-		remedy.NotNegative("Idle", d.Idle),
-		remedy.NotNegative("FrameTimeout", d.FrameTimeout),
-		remedy.NotNegative("WriteTimeout", d.WriteTimeout),
-		remedy.NotNegative("HandshakeTimeout", d.HandshakeTimeout),
+		remedy.Default("MaxFrame", &d.MaxFrame, MaxFrame),
+		remedy.Default("MaxConns", &d.MaxConns, 10_000),
+		remedy.Default("MaxInFlight", &d.MaxInFlight, 16_384),
+		remedy.Default("MaxInFlightPerConn", &d.MaxInFlightPerConn, 512),
+		remedy.Default("MaxFrameBytes", &d.MaxFrameBytes, 512<<20),
+		remedy.Default("WriteBuffer", &d.WriteBuffer, 1<<20),
+		remedy.Default("MaxWaiting", &d.MaxWaiting, 256<<20),
+		remedy.Default("Idle", &d.Idle, 120*time.Second),
+		remedy.Default("FrameTimeout", &d.FrameTimeout, 30*time.Second),
+		remedy.Default("WriteTimeout", &d.WriteTimeout, 30*time.Second),
+		remedy.Default("HandshakeTimeout", &d.HandshakeTimeout, 10*time.Second),
 	}
-	d.MaxFrame = cmp.Or(d.MaxFrame, MaxFrame)
-	d.MaxConns = cmp.Or(d.MaxConns, 10_000)
-	d.MaxInFlight = cmp.Or(d.MaxInFlight, 16_384)
-	d.MaxInFlightPerConn = cmp.Or(d.MaxInFlightPerConn, 512)
-	d.MaxFrameBytes = cmp.Or(d.MaxFrameBytes, 512<<20)
-	d.WriteBuffer = cmp.Or(d.WriteBuffer, 1<<20)
-	d.MaxWaiting = cmp.Or(d.MaxWaiting, 256<<20)
-	d.Idle = cmp.Or(d.Idle, 120*time.Second)
-	d.FrameTimeout = cmp.Or(d.FrameTimeout, 30*time.Second)
-	d.WriteTimeout = cmp.Or(d.WriteTimeout, 30*time.Second)
-	d.HandshakeTimeout = cmp.Or(d.HandshakeTimeout, 10*time.Second)
 	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
 	return d, errors.Join(append(errs, d.TLS.check())...)
 }

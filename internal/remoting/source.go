@@ -1,6 +1,7 @@
 package remoting
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -85,7 +86,7 @@ func (s *source) Read(p []byte) (int, error) {
 		case end != 0 && late:
 			return 0, fmt.Errorf("%w: nothing can be written", ErrClosed)
 		case !late:
-			return 0, noProgress(err)
+			return 0, cmp.Or(err, io.ErrNoProgress)
 		case s.until().After(time.Now()): // bytes went in the other direction, or the deadline was an older one
 		case s.frame:
 			return 0, fmt.Errorf("%w: a frame did not end within %v", ErrSlow, s.opts.FrameTimeout)
@@ -93,13 +94,6 @@ func (s *source) Read(p []byte) (int, error) {
 			return 0, fmt.Errorf("%w: %v", ErrIdle, s.opts.Idle)
 		}
 	}
-}
-
-func noProgress(err error) error {
-	if err == nil {
-		return io.ErrNoProgress
-	}
-	return err
 }
 
 // until returns the deadline of the next read.

@@ -86,8 +86,7 @@ func (t *ServerTLS) secure(ctx context.Context, nc net.Conn, idle, handshake tim
 		return nil, errEncrypted
 	case !encrypted && t.Mode == TLSEnforcing:
 		return nil, errPlain
-	}
-	if !encrypted {
+	case !encrypted:
 		return peeked, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshake)

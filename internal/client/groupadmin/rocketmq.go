@@ -45,8 +45,7 @@ func (b *rocketMQ) run(ctx context.Context) ([]Row, error) {
 		return nil, nil
 	case b.Verb == Pause, b.Verb == Resume:
 		g.paused = b.Verb == Pause
-		req := remoting.NewRequest(remoting.CreateSubscriptionGroup)
-		req.Body = g.encode()
+		req := remoting.NewRequest(remoting.CreateSubscriptionGroup).With(g.encode())
 		_, err := b.client.Do(ctx, b.addr, req)
 		return []Row{{Group: b.Group, Paused: g.paused}}, err
 	}
