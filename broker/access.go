@@ -20,14 +20,7 @@ import (
 // aclSetting returns aclEnable. It is empty if nobody has decided, so that a printed file does not decide either.
 func aclSetting() setting {
 	s := decision("aclEnable", func(o *Options) *bool { return &o.ACL }, func(o *Options) *bool { return &o.NoACL })
-	get := s.Get
-	s.Get = func(o *Options) string {
-		if !o.ACL && !o.NoACL {
-			return ""
-		}
-		return get(o)
-	}
-	return s
+	return printedAs("", func(o *Options) bool { return !o.ACL && !o.NoACL }, s)
 }
 
 // wantsRules reports whether an option asks for access control.

@@ -22,9 +22,9 @@ func (s spellings) onlyOld() bool { return s.old != 0 && s.current == 0 }
 func sizeSettings(suffix string, least int64, fields func(*Options) (*int64, *spellings)) []setting {
 	current := properties.Number("mapped"+suffix, least, 1<<40, func(s *spellings) *int64 { return &s.current })
 	old := properties.Number("maped"+suffix, least, 1<<40, func(s *spellings) *int64 { return &s.old })
-	var list []setting
+	var both []setting
 	for _, s := range []properties.Setting[spellings]{current, old} {
-		list = append(list, setting{Name: s.Name, Get: func(o *Options) string {
+		both = append(both, setting{Name: s.Name, Get: func(o *Options) string {
 			size, named := fields(o)
 			if named.onlyOld() {
 				return s.Get(named)
@@ -37,7 +37,7 @@ func sizeSettings(suffix string, least int64, fields func(*Options) (*int64, *sp
 			return err
 		}})
 	}
-	return list
+	return both
 }
 
 // resolveOldSizes drops the sizes in the old spelling if the store exists, and warns about such lines.

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,14 +34,10 @@ func (m *Member) GRPCAddr() string { return m.opts.grpcPort.addr() }
 
 func grpcSettings() []setting {
 	port := properties.Port("grpcServerPort", func(o *Options) *int { return &o.GRPCPort })
+	port = printedAs("", func(o *Options) bool { return o.GRPCPort == 0 }, port)
 	lifetime := properties.Time("grpcSignatureLifetimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.grpcLimits.SignatureLifetime })
 	return []setting{
-		{Name: port.Name, Get: func(o *Options) string {
-			if o.GRPCPort == 0 {
-				return ""
-			}
-			return port.Get(o)
-		}, Set: func(o *Options, v string) error {
+		{Name: port.Name, Get: port.Get, Set: func(o *Options, v string) error {
 			if v == "" {
 				o.GRPCPort = 0
 				return nil
@@ -60,29 +55,16 @@ func grpcSettings() []setting {
 			}
 			return lifetime.Set(o, v)
 		}},
-		{Name: "grpcSignatureZones", Get: (*Options).signatureZones, Set: (*Options).setSignatureZones},
+		list("grpcSignatureZones", ",", (*time.Location).String, parseZone, func(o *Options) *[]*time.Location { return &o.grpcLimits.SignatureZones }),
 	}
 }
 
-func (o *Options) signatureZones() string {
-	var names []string
-	for _, zone := range o.grpcLimits.SignatureZones {
-		names = append(names, zone.String())
+func parseZone(name string) (*time.Location, error) {
+	zone, err := time.LoadLocation(name)
+	if err != nil {
+		return nil, fmt.Errorf("allowed: a list such as UTC,Asia/Shanghai: %w", err)
 	}
-	return strings.Join(names, ",")
-}
-
-func (o *Options) setSignatureZones(list string) error {
-	var zones []*time.Location
-	for name := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
-		zone, err := time.LoadLocation(name)
-		if err != nil {
-			return fmt.Errorf("allowed: a list such as UTC,Asia/Shanghai: %w", err)
-		}
-		zones = append(zones, zone)
-	}
-	o.grpcLimits.SignatureZones = zones
-	return nil
+	return zone, nil
 }
 
 func (o *Options) checkGRPC() (errs []error) {

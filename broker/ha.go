@@ -8,13 +8,11 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/remote"
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
-	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/network"
 	"github.com/rocketstore/rocketstore/replica"
@@ -145,36 +143,17 @@ func (b *Broker) feed(conn net.Conn) {
 
 // asksForHA makes a setting open the HA port too. So the settings of a RocketMQ master keep its slaves.
 func asksForHA(s setting) setting {
-	set := s.Set
-	s.Set = func(o *Options, v string) error {
-		err := set(o, v)
-		if err == nil && !o.noHA {
-			o.HA = true
-		}
-		return err
-	}
-	return s
+	return then(s, func(o *Options) { o.HA = o.HA || !o.noHA })
 }
 
-// haAllowedSetting returns haAllowedAddresses.
-func haAllowedSetting() setting {
-	return setting{Name: "haAllowedAddresses", Get: func(o *Options) string {
-		var words []string
-		for _, p := range o.HAAllowed {
-			words = append(words, p.String())
-		}
-		return strings.Join(words, ",")
-	}, Set: func(o *Options, v string) error {
-		o.HAAllowed = nil
-		for _, word := range properties.SplitList(v) {
-			p, err := netip.ParsePrefix(word)
-			if ip, ipErr := netip.ParseAddr(word); ipErr == nil {
-				p = netip.PrefixFrom(ip, ip.BitLen())
-			} else if err != nil {
-				return fmt.Errorf("%q is not an IP address or a network such as 10.0.3.0/24", word)
-			}
-			o.HAAllowed = append(o.HAAllowed, p)
-		}
-		return nil
-	}}
+// parseNetwork reads an item of haAllowedAddresses.
+func parseNetwork(word string) (netip.Prefix, error) {
+	if ip, err := netip.ParseAddr(word); err == nil {
+		return netip.PrefixFrom(ip, ip.BitLen()), nil
+	}
+	p, err := netip.ParsePrefix(word)
+	if err != nil {
+		return p, fmt.Errorf("%q is not an IP address or a network such as 10.0.3.0/24", word)
+	}
+	return p, nil
 }

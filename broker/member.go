@@ -168,19 +168,7 @@ func (m *Member) lead(ctx context.Context, t *consensus.Term) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopStandby()
-	b, err := start(ctx, &m.live, func(ctx context.Context, o *Options) (*Broker, error) {
-		b, err := newBroker(ctx, o)
-		if err != nil {
-			return nil, err
-		}
-		m.hooks.Store(b.storeOptions())
-		for _, table := range b.core.Tables() {
-			if err := t.LoadTable(table); err != nil {
-				return nil, err
-			}
-		}
-		return b, b.prepare(ctx, core.Storage{Store: t.Store(), Member: m.brokerGroup, Term: t})
-	})
+	b, err := m.startBroker(ctx, &m.live, t.Store(), t)
 	if err != nil {
 		return err
 	}
@@ -237,25 +225,37 @@ func (m *Member) updateStandby() error {
 	return m.startStandby(o, store)
 }
 
-func (m *Member) startStandby(o Options, store *rocketstore.Store) error {
+func (m *Member) startStandby(o Options, store *rocketstore.Store) (err error) {
 	o.HA = false
-	b, err := start(context.Background(), &o, func(ctx context.Context, o *Options) (*Broker, error) {
+	m.standby, err = m.startBroker(context.Background(), &o, store, nil)
+	return err
+}
+
+// startBroker starts a broker on the member's store. Without a term, it serves as a follower.
+func (m *Member) startBroker(ctx context.Context, o *Options, store *rocketstore.Store, t *consensus.Term) (*Broker, error) {
+	return start(ctx, o, func(ctx context.Context, o *Options) (*Broker, error) {
 		b, err := newBroker(ctx, o)
 		if err != nil {
 			return nil, err
 		}
 		m.hooks.Store(b.storeOptions())
-		if err := b.prepare(ctx, core.Storage{Store: store, Member: m.brokerGroup}); err != nil {
+		s := core.Storage{Store: store, Member: m.brokerGroup}
+		if t != nil {
+			s.Term = t
+			for _, table := range b.core.Tables() {
+				if err := t.LoadTable(table); err != nil {
+					return nil, err
+				}
+			}
+		}
+		if err := b.prepare(ctx, s); err != nil {
 			return nil, err
 		}
-		b.front.Forwarder = m.forwarder
+		if t == nil {
+			b.front.Forwarder = m.forwarder
+		}
 		return b, nil
 	})
-	if err != nil {
-		return err
-	}
-	m.standby = b
-	return nil
 }
 
 func (m *Member) stopStandby() {

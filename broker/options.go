@@ -188,9 +188,7 @@ func optionsError(errs []error) error {
 
 // filled is like withDefaults, but does not require a store directory.
 func (o *Options) filled() (d Options, errs []error) {
-	if o != nil {
-		d = *o
-	}
+	d = *cmp.Or(o, &Options{})
 	d.fillIdentity()
 	d.fillHA()
 	d.fillTimes()
@@ -265,23 +263,16 @@ func (o *Options) warnUnreplicated() {
 }
 
 func (o *Options) fillTimes() {
-	for _, v := range []struct {
-		field   *time.Duration
-		regular time.Duration
-	}{
-		{&o.registerEvery, 30 * time.Second},
-		{&o.registerTimeout, 6 * time.Second},
-		{&o.saveOffsetsEvery, 5 * time.Second},
-		{&o.tuning.ShortPolling, time.Second},
-		{&o.tuning.Stalled, time.Second},
-		{&o.tuning.ClientTimeout, 120 * time.Second},
-		{&o.tuning.LockTimeout, time.Minute},
-		{&o.tuning.MaxTimerDelay, time.Duration(timer.MaxDelay) * time.Millisecond},
-		{&o.idle, 120 * time.Second},
-		{&o.Store.SyncTimeout, 5 * time.Second},
-	} {
-		*v.field = cmp.Or(*v.field, v.regular)
-	}
+	o.registerEvery = cmp.Or(o.registerEvery, 30*time.Second)
+	o.registerTimeout = cmp.Or(o.registerTimeout, 6*time.Second)
+	o.saveOffsetsEvery = cmp.Or(o.saveOffsetsEvery, 5*time.Second)
+	o.tuning.ShortPolling = cmp.Or(o.tuning.ShortPolling, time.Second)
+	o.tuning.Stalled = cmp.Or(o.tuning.Stalled, time.Second)
+	o.tuning.ClientTimeout = cmp.Or(o.tuning.ClientTimeout, 120*time.Second)
+	o.tuning.LockTimeout = cmp.Or(o.tuning.LockTimeout, time.Minute)
+	o.tuning.MaxTimerDelay = cmp.Or(o.tuning.MaxTimerDelay, time.Duration(timer.MaxDelay)*time.Millisecond)
+	o.idle = cmp.Or(o.idle, 120*time.Second)
+	o.Store.SyncTimeout = cmp.Or(o.Store.SyncTimeout, 5*time.Second)
 }
 
 func (o *Options) fillLimits() {

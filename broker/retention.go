@@ -54,16 +54,9 @@ func fillRatios(r *rocketstore.Retention) {
 	if r.DiskRatio == 0 && r.ForceRatio == 0 && r.RefuseRatio == 0 {
 		return
 	}
-	low := 0.0
-	for _, v := range []struct {
-		ratio    *float64
-		original float64
-	}{{&r.DiskRatio, diskRatio}, {&r.ForceRatio, forceRatio}, {&r.RefuseRatio, refuseRatio}} {
-		if *v.ratio == 0 {
-			*v.ratio = max(v.original, low)
-		}
-		low = *v.ratio
-	}
+	r.DiskRatio = cmp.Or(r.DiskRatio, diskRatio)
+	r.ForceRatio = cmp.Or(r.ForceRatio, max(forceRatio, r.DiskRatio))
+	r.RefuseRatio = cmp.Or(r.RefuseRatio, max(refuseRatio, r.ForceRatio))
 }
 
 // keepUnconsumedSetting returns keepUnconsumed. An empty value leaves the rule to the store's marker, if storectl runs the broker.

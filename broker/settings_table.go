@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -37,10 +38,7 @@ func supportedSettings() []setting {
 // memberSettings returns the settings of replication.
 func memberSettings() []setting {
 	return []setting{
-		{Name: "memberPeers", Private: true, Get: func(o *Options) string { return strings.Join(o.Peers, ",") }, Set: func(o *Options, v string) error {
-			o.Peers = properties.SplitList(v)
-			return nil
-		}},
+		properties.Private(addresses("memberPeers", ",", func(o *Options) *[]string { return &o.Peers })),
 		properties.Private(properties.Text("haSecretFile", func(o *Options) *string { return &o.HAProtection.SecretFile })),
 		properties.Private(properties.Text("haTLSDir", func(o *Options) *string { return &o.HAProtection.TLSDir })),
 		properties.Private(properties.Text("memberSelf", func(o *Options) *string { return &o.Self })),
@@ -75,19 +73,13 @@ func identitySettings() []setting {
 			`; instead of a slave, use --peers for failover or "storectl follow" for a copy`, func(o *Options) *bool { return &o.SyncMaster })),
 		text("brokerIP1", func(o *Options) *string { return &o.AdvertisedIP }),
 		text("brokerIP2", func(o *Options) *string { return &o.advertisedHA }),
-		{Name: "bindAddress", Get: func(o *Options) string { return o.BindAddress }, Set: func(o *Options, v string) error {
-			o.BindAddress, o.bindSetting = v, v
-			return nil
-		}},
+		then(text("bindAddress", func(o *Options) *string { return &o.BindAddress }), func(o *Options) { o.bindSetting = o.BindAddress }),
 		properties.Port("listenPort", func(o *Options) *int { return &o.Port }),
 		properties.Bool("vipChannelEnable", false, func(o *Options) *bool { return &o.VIP }),
 		decision("haEnable", func(o *Options) *bool { return &o.HA }, func(o *Options) *bool { return &o.noHA }),
-		haAllowedSetting(),
+		list("haAllowedAddresses", ",", netip.Prefix.String, parseNetwork, func(o *Options) *[]netip.Prefix { return &o.HAAllowed }),
 		asksForHA(properties.Number("haListenPort", 0, 65535, func(o *Options) *int { return &o.HAPort })),
-		{Name: "namesrvAddr", Get: func(o *Options) string { return strings.Join(o.NameServers, ";") }, Set: func(o *Options, v string) error {
-			o.NameServers = properties.SplitList(v)
-			return nil
-		}},
+		addresses("namesrvAddr", ";", func(o *Options) *[]string { return &o.NameServers }),
 		properties.Live(properties.Number("brokerPermission", 2, 6, func(o *Options) *int32 { return &o.tuning.Permission })),
 		text("regionId", func(o *Options) *string { return &o.tuning.Region }),
 		aclSetting(),
@@ -101,14 +93,59 @@ func identitySettings() []setting {
 
 // decision returns a switch that remembers an explicit false, which overrides the settings that would turn it on, in any order.
 func decision(name string, on, off func(*Options) *bool) setting {
-	s := properties.Bool(name, false, on)
-	return setting{Name: name, Get: s.Get, Set: func(o *Options, v string) error {
-		err := s.Set(o, v)
+	return then(properties.Bool(name, false, on), func(o *Options) { *off(o) = !*on(o) })
+}
+
+// then makes a setting call after once it has accepted a value.
+func then(s setting, after func(*Options)) setting {
+	set := s.Set
+	s.Set = func(o *Options, v string) error {
+		err := set(o, v)
 		if err == nil {
-			*off(o) = !*on(o)
+			after(o)
 		}
 		return err
+	}
+	return s
+}
+
+// printedAs makes a setting print a fixed text whenever its value is unset.
+func printedAs(text string, unset func(*Options) bool, s setting) setting {
+	get := s.Get
+	s.Get = func(o *Options) string {
+		if unset(o) {
+			return text
+		}
+		return get(o)
+	}
+	return s
+}
+
+// list returns a setting with several items. It prints them with a separator, and reads any that [properties.SplitList] knows.
+func list[T any](name, separator string, format func(T) string, parse func(string) (T, error), field func(*Options) *[]T) setting {
+	return setting{Name: name, Get: func(o *Options) string {
+		var words []string
+		for _, item := range *field(o) {
+			words = append(words, format(item))
+		}
+		return strings.Join(words, separator)
+	}, Set: func(o *Options, v string) error {
+		var items []T
+		for _, word := range properties.SplitList(v) {
+			item, err := parse(word)
+			if err != nil {
+				return err
+			}
+			items = append(items, item)
+		}
+		*field(o) = items
+		return nil
 	}}
+}
+
+// addresses returns a list of texts, which [Options.check] or the member examines.
+func addresses(name, separator string, field func(*Options) *[]string) setting {
+	return list(name, separator, strings.Clone, func(word string) (string, error) { return word, nil }, field)
 }
 
 // either returns a setting with two words, of which the second means that the field has the value on. A refusal ends with advice.
@@ -178,11 +215,8 @@ func serviceSettings() []setting {
 }
 
 func storeSettings() []setting {
-	list := []setting{
-		{Name: "storePathRootDir", Get: func(o *Options) string { return o.Dir }, Set: func(o *Options, v string) error {
-			o.Dir, o.dirNamed = v, true
-			return nil
-		}},
+	own := []setting{
+		then(properties.Text("storePathRootDir", func(o *Options) *string { return &o.Dir }), func(o *Options) { o.dirNamed = true }),
 		directories("storePathCommitLog", func(o *Options) *[]string { return &o.Store.LogDirs }, defaultLogDir),
 		directories("readOnlyCommitLogStorePaths", func(o *Options) *[]string { return &o.Store.ReadOnlyLogDirs },
 			func(*Options) string { return "" }),
@@ -203,7 +237,7 @@ func storeSettings() []setting {
 		properties.Bool("forceVerifyPropCRC", false, func(o *Options) *bool { return &o.verifyCRC }),
 		properties.Text("messageDelayLevel", func(o *Options) *string { return &o.Store.DelayLevels }),
 		maxAgeSetting(),
-		{Name: "deleteWhen", Live: true, Get: func(o *Options) string { return hoursText(o.Store.Retention.Hours) }, Set: setHours},
+		hoursSetting(),
 		properties.Live(percent("diskMaxUsedSpaceRatio", func(o *Options) *float64 { return &o.Store.Retention.DiskRatio })),
 		percent("diskSpaceCleanForciblyRatio", func(o *Options) *float64 { return &o.disk.force }),
 		percent("diskSpaceWarningLevelRatio", func(o *Options) *float64 { return &o.disk.refuse }),
@@ -218,7 +252,7 @@ func storeSettings() []setting {
 		properties.Number("maxDisk", 1, maxInt64, func(o *Options) *int64 { return &o.Store.Retention.MaxDisk }),
 		properties.Number("deleteFileBatchMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Retention.FilesPerRound }),
 	}
-	return slices.Concat(list, transactionSettings(), compactionSettings(),
+	return slices.Concat(own, transactionSettings(), compactionSettings(),
 		sizeSettings("FileSizeCommitLog", 4096, func(o *Options) (*int64, *spellings) { return &o.Store.SegmentSize, &o.logSize }),
 		sizeSettings("FileSizeConsumeQueue", 20, func(o *Options) (*int64, *spellings) { return &o.Store.QueueSegmentSize, &o.queueSize }))
 }
@@ -344,27 +378,17 @@ func setForce(o *Options, v string) error {
 	return nil
 }
 
-// setHours reads a list of hours of the day.
-func setHours(o *Options, v string) error {
-	var hours []int
-	for _, word := range properties.SplitList(v) {
-		n, err := strconv.Atoi(word)
-		if err != nil || n < 0 || n > 23 {
-			return errors.New("allowed: hours from 00 to 23, separated by ;")
-		}
-		hours = append(hours, n)
-	}
-	o.Store.Retention.Hours = hours
-	return nil
+// hoursSetting returns deleteWhen, a list of hours of the day.
+func hoursSetting() setting {
+	format := func(hour int) string { return fmt.Sprintf("%02d", hour) }
+	hours := list("deleteWhen", ";", format, parseHour, func(o *Options) *[]int { return &o.Store.Retention.Hours })
+	return properties.Live(printedAs("04", func(o *Options) bool { return len(o.Store.Retention.Hours) == 0 }, hours))
 }
 
-func hoursText(hours []int) string {
-	if len(hours) == 0 {
-		return "04"
+func parseHour(word string) (int, error) {
+	n, err := strconv.Atoi(word)
+	if err != nil || n < 0 || n > 23 {
+		return 0, errors.New("allowed: hours from 00 to 23, separated by ;")
 	}
-	words := make([]string, len(hours))
-	for i, h := range hours {
-		words[i] = fmt.Sprintf("%02d", h)
-	}
-	return strings.Join(words, ";")
+	return n, nil
 }

@@ -7,14 +7,14 @@
 //	}
 //	return s.Serve(ctx, listener)
 //
-// A [Server] keeps five tables in memory, under one lock: topics (the queues of a topic by broker), brokers (the addresses
-// of a broker name by id), clusters, live brokers (by address: last report, data version, connection), and filter servers.
+// A [Server] keeps three tables in memory, under one lock: topics (the queues of a topic by broker), brokers (the cluster
+// of a broker name, and its addresses by id), and live brokers (by address: last report, data version, connection, filter servers).
 // After a restart the brokers' next reports fill them again. Only the key-value configuration is on disk, as one JSON file
 // that is replaced at each change (namesrv/kvConfig.json in [Options.Home]); its previous content stays in a .bak file.
 //
 // A broker disappears from the tables when it unregisters, when the connection of its latest report ends, or when it has
 // not reported for [Options.BrokerTimeout]. Several name servers do not talk to each other; brokers report to all of them.
 //
-// After each operation the tables are consistent: each entry of a topic has its broker, each broker address has its live
-// entry, each member of a cluster has a broker.
+// After each operation the tables are consistent: each entry of a topic has its broker, and each broker address has its
+// live entry.
 package namesrv

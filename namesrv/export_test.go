@@ -27,33 +27,15 @@ func (s *Server) Inconsistencies() (wrong []string) {
 		if len(d.Addrs) == 0 || d.BrokerName != name {
 			report("broker %s has no address", name)
 		}
-		if _, ok := t.clusters[d.Cluster][name]; !ok {
-			report("broker %s is not in its cluster %s", name, d.Cluster)
-		}
 		for id, addr := range d.Addrs {
 			if b := t.live[addr]; b == nil || b.name != name || b.id != id {
 				report("broker %s id %d at %s has no live entry", name, id, addr)
 			}
 		}
 	}
-	for cluster, members := range t.clusters {
-		if len(members) == 0 {
-			report("cluster %s is empty", cluster)
-		}
-		for name := range members {
-			if d := t.brokers[name]; d == nil || d.Cluster != cluster {
-				report("cluster %s has %s, which is elsewhere", cluster, name)
-			}
-		}
-	}
 	for addr, b := range t.live {
 		if d := t.brokers[b.name]; b.addr != addr || d == nil || d.Addrs[b.id] != addr {
 			report("live entry of %s has no broker", addr)
-		}
-	}
-	for addr := range t.filters {
-		if t.live[addr] == nil {
-			report("filter servers of %s, which is not live", addr)
 		}
 	}
 	slices.Sort(wrong)

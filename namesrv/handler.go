@@ -217,7 +217,7 @@ func (s *Server) getRoute(_ *remoting.Conn, req *remoting.Command) (*remoting.Co
 		return req.Refuse(remoting.TopicNotExist, "No topic route info in name server for the topic: %s", topic), nil
 	}
 	if s.current().orderMessages {
-		r.OrderConf, _ = s.kv.get(orderNamespace, topic)
+		r.OrderConf = s.kv.list(orderNamespace)[topic]
 	}
 	return req.ReplyWith(r.AppendJSON(nil, formOf(req))), nil
 }

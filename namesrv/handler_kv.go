@@ -48,7 +48,7 @@ func (s *Server) putKV(c *remoting.Conn, req *remoting.Command) (*remoting.Comma
 // getKV returns a value. A 3.1 client asks for its own address in PROJECT_CONFIG at its start.
 func (s *Server) getKV(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	namespace, key := req.Fields.Get("namespace"), req.Fields.Get("key")
-	value, ok := s.kv.get(namespace, key)
+	value, ok := s.kv.list(namespace)[key]
 	if !ok {
 		return req.Refuse(remoting.QueryNotFound, "No config item, Namespace: %s Key: %s", namespace, key), nil
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
@@ -19,14 +20,14 @@ const orderNamespace = "ORDER_TOPIC_CONFIG"
 type kvStore struct {
 	path string // "": memory only
 
-	writing sync.Mutex // held while a change is saved; locked before mu
-	mu      sync.RWMutex
-	table   map[string]map[string]string // by namespace; inner maps are replaced, not changed
+	writing sync.Mutex                                   // held while a change is saved
+	table   atomic.Pointer[map[string]map[string]string] // by namespace; all maps are replaced, not changed
 }
 
 // openKV loads the file, if there is one.
 func openKV(path string, log *slog.Logger) (*kvStore, error) {
-	kv := &kvStore{path: path, table: map[string]map[string]string{}}
+	kv := &kvStore{path: path}
+	kv.table.Store(&map[string]map[string]string{})
 	if path == "" {
 		return kv, nil
 	}
@@ -54,7 +55,7 @@ func (kv *kvStore) parse(content []byte) error {
 	if err := r.End(); err != nil {
 		return err
 	}
-	kv.table = table
+	kv.table.Store(&table)
 	return nil
 }
 
@@ -66,19 +67,8 @@ func appendKV(b []byte, table map[string]map[string]string) []byte {
 	return o.Close()
 }
 
-func (kv *kvStore) get(namespace, key string) (value string, ok bool) {
-	kv.mu.RLock()
-	defer kv.mu.RUnlock()
-	value, ok = kv.table[namespace][key]
-	return value, ok
-}
-
 // list returns a namespace, or nil. The caller must not change it.
-func (kv *kvStore) list(namespace string) map[string]string {
-	kv.mu.RLock()
-	defer kv.mu.RUnlock()
-	return kv.table[namespace]
-}
+func (kv *kvStore) list(namespace string) map[string]string { return (*kv.table.Load())[namespace] }
 
 func (kv *kvStore) put(namespace, key, value string) error {
 	return kv.change(namespace, func(m map[string]string) bool {
@@ -108,7 +98,7 @@ func (kv *kvStore) change(namespace string, edit func(m map[string]string) bool)
 	if !edit(m) {
 		return nil
 	}
-	next := maps.Clone(kv.table) // only this method changes it, under writing
+	next := maps.Clone(*kv.table.Load())
 	next[strings.Clone(namespace)] = m
 	if kv.path != "" {
 		text := appendKV(nil, next)
@@ -119,8 +109,6 @@ func (kv *kvStore) change(namespace string, edit func(m map[string]string) bool)
 			return fmt.Errorf("key-value configuration: %w: kvConfigPath must name a writable file", err)
 		}
 	}
-	kv.mu.Lock()
-	kv.table = next
-	kv.mu.Unlock()
+	kv.table.Store(&next)
 	return nil
 }

@@ -23,7 +23,7 @@ func (t *tables) route(topic string) *route.Topic {
 		d := t.brokers[name]
 		r.Brokers = append(r.Brokers, d.Clone())
 		for _, addr := range d.Addrs {
-			if servers := t.filters[addr]; len(servers) > 0 {
+			if servers := t.live[addr].filters; len(servers) > 0 {
 				r.FilterServers[addr] = slices.Clone(servers)
 			}
 		}
@@ -35,14 +35,21 @@ func (t *tables) route(topic string) *route.Topic {
 func (t *tables) cluster() *route.Cluster {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	c := &route.Cluster{Brokers: map[string]route.BrokerData{}, Clusters: map[string][]string{}}
+	c := &route.Cluster{Brokers: map[string]route.BrokerData{}, Clusters: t.clusters()}
 	for name, d := range t.brokers {
 		c.Brokers[name] = d.Clone()
 	}
-	for name, members := range t.clusters {
-		c.Clusters[name] = slices.Sorted(maps.Keys(members))
-	}
 	return c
+}
+
+// clusters returns the sorted broker names of each cluster. The caller holds mu.
+func (t *tables) clusters() map[string][]string {
+	all := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(t.brokers)) {
+		cluster := t.brokers[name].Cluster
+		all[cluster] = append(all[cluster], name)
+	}
+	return all
 }
 
 // broker returns the addresses of a broker name, or nil if the name is not in that cluster.
@@ -58,6 +65,7 @@ func (t *tables) broker(cluster, name string) *route.BrokerData {
 }
 
 // topicsWhere returns the sorted names of the topics for which match returns true on at least one broker.
+// It holds mu while match runs.
 func (t *tables) topicsWhere(match func(q route.QueueData) bool) []string {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -76,20 +84,14 @@ func (t *tables) topicsWhere(match func(q route.QueueData) bool) []string {
 
 // topicsOf returns the topics of a cluster's brokers.
 func (t *tables) topicsOf(cluster string) []string {
-	t.mu.RLock()
-	members := maps.Clone(t.clusters[cluster])
-	t.mu.RUnlock()
-	return t.topicsWhere(func(q route.QueueData) bool {
-		_, ok := members[q.BrokerName]
-		return ok
-	})
+	return t.topicsWhere(func(q route.QueueData) bool { return t.brokers[q.BrokerName].Cluster == cluster })
 }
 
 // systemTopics returns the names of clusters and brokers, each of which is a topic too, and the address of a broker.
 func (t *tables) systemTopics() route.TopicList {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	l := route.TopicList{Topics: slices.Sorted(maps.Keys(t.clusters))}
+	l := route.TopicList{Topics: slices.Sorted(maps.Keys(t.clusters()))}
 	for _, name := range slices.Sorted(maps.Keys(t.brokers)) {
 		l.Topics = append(l.Topics, name)
 		if l.BrokerAddr == "" {
@@ -103,5 +105,5 @@ func (t *tables) systemTopics() route.TopicList {
 func (t *tables) sizes() (topics, brokers, clusters, live int) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return len(t.topics), len(t.brokers), len(t.clusters), len(t.live)
+	return len(t.topics), len(t.brokers), len(t.clusters()), len(t.live)
 }

@@ -19,23 +19,23 @@ func (t *tables) print(log *slog.Logger) {
 	for _, name := range slices.Sorted(maps.Keys(t.brokers)) {
 		log.Debug("broker table", "broker", name, "cluster", t.brokers[name].Cluster, "addrs", t.brokers[name].Addrs)
 	}
-	for _, name := range slices.Sorted(maps.Keys(t.clusters)) {
-		log.Debug("cluster table", "cluster", name, "brokers", slices.Sorted(maps.Keys(t.clusters[name])))
+	clusters := t.clusters()
+	for _, name := range slices.Sorted(maps.Keys(clusters)) {
+		log.Debug("cluster table", "cluster", name, "brokers", clusters[name])
 	}
 	for _, addr := range slices.Sorted(maps.Keys(t.live)) {
 		b := t.live[addr]
 		log.Debug("live table", "addr", addr, "broker", b.name, "id", b.id, "updated", b.updated, "counter", b.version.Counter)
-	}
-	for _, addr := range slices.Sorted(maps.Keys(t.filters)) {
-		log.Debug("filter table", "addr", addr, "servers", t.filters[addr])
+		if len(b.filters) > 0 {
+			log.Debug("filter table", "addr", addr, "servers", b.filters)
+		}
 	}
 }
 
 // print writes the keys to the log at debug level, without values, which may be secret.
 func (kv *kvStore) print(log *slog.Logger) {
-	kv.mu.RLock()
-	defer kv.mu.RUnlock()
-	for _, namespace := range slices.Sorted(maps.Keys(kv.table)) {
-		log.Debug("key-value table", "namespace", namespace, "keys", slices.Sorted(maps.Keys(kv.table[namespace])))
+	table := *kv.table.Load()
+	for _, namespace := range slices.Sorted(maps.Keys(table)) {
+		log.Debug("key-value table", "namespace", namespace, "keys", slices.Sorted(maps.Keys(table[namespace])))
 	}
 }

@@ -14,13 +14,11 @@ import (
 
 // tables hold everything that the name server knows. The callers pass the time.
 type tables struct {
-	mu       sync.RWMutex
-	topics   map[string]map[string]route.QueueData // by topic, then broker name
-	brokers  map[string]*route.BrokerData          // by broker name
-	clusters map[string]map[string]struct{}        // broker names by cluster
-	live     map[string]*liveBroker                // by address
-	filters  map[string][]string                   // by broker address
-	rivals   map[seat]time.Time                    // when two live brokers last reported for one seat
+	mu      sync.RWMutex
+	topics  map[string]map[string]route.QueueData // by topic, then broker name
+	brokers map[string]*route.BrokerData          // by broker name
+	live    map[string]*liveBroker                // by address
+	rivals  map[seat]time.Time                    // when two live brokers last reported for one seat
 }
 
 // seat is a broker name and an id. Only one broker can have it.
@@ -33,6 +31,7 @@ type seat struct {
 type liveBroker struct {
 	identity
 	haAddr  string
+	filters []string // its filter servers
 	updated time.Time
 	timeout time.Duration // 0: the server's BrokerTimeout
 	version route.DataVersion
@@ -69,8 +68,7 @@ func (r *report) hasAllTopics() bool { return !r.onlyNew && len(r.body.Topics) >
 func newTables() *tables {
 	return &tables{
 		topics: map[string]map[string]route.QueueData{}, brokers: map[string]*route.BrokerData{},
-		clusters: map[string]map[string]struct{}{}, live: map[string]*liveBroker{}, filters: map[string][]string{},
-		rivals: map[seat]time.Time{},
+		live: map[string]*liveBroker{}, rivals: map[seat]time.Time{},
 	}
 }
 
@@ -111,12 +109,7 @@ func (t *tables) register(now time.Time, r *report) registered {
 	}
 	t.live[d.Addrs[r.id]] = &liveBroker{
 		identity: r.identity, haAddr: r.haAddr, updated: now, timeout: r.timeout, version: r.body.DataVersion, conn: r.conn,
-		partial: len(r.body.Topics) == 1 && (before == nil || before.partial),
-	}
-	if len(r.body.FilterServers) > 0 {
-		t.filters[r.addr] = r.body.FilterServers
-	} else {
-		delete(t.filters, r.addr)
+		partial: len(r.body.Topics) == 1 && (before == nil || before.partial), filters: r.body.FilterServers,
 	}
 	result := registered{first: before == nil, rival: rival}
 	if master := t.holder(r.name, route.MasterID); master != nil && r.id != route.MasterID {
@@ -155,7 +148,7 @@ func (t *tables) holder(name string, id int64) *liveBroker {
 	return t.live[d.Addrs[id]]
 }
 
-// addBroker adds a broker's address to the broker table, and its name to its cluster.
+// addBroker adds a broker's address to the broker table.
 func (t *tables) addBroker(r *report) *route.BrokerData {
 	if old := t.holder(r.name, r.id); old != nil && old.addr != r.addr {
 		t.forget(old) // the broker moved
@@ -165,14 +158,7 @@ func (t *tables) addBroker(r *report) *route.BrokerData {
 		d = &route.BrokerData{BrokerName: r.name, Addrs: map[int64]string{}}
 		t.brokers[r.name] = d
 	}
-	if d.Cluster != r.cluster {
-		t.leaveCluster(d)
-		d.Cluster = r.cluster
-	}
-	if t.clusters[r.cluster] == nil {
-		t.clusters[r.cluster] = map[string]struct{}{}
-	}
-	t.clusters[r.cluster][r.name] = struct{}{}
+	d.Cluster = r.cluster
 	d.Addrs[r.id] = r.addr
 	if r.acting != nil {
 		d.ActingMaster = r.acting
@@ -267,7 +253,6 @@ func (t *tables) dropIf(condition func(*liveBroker) bool) (gone []identity) {
 // forget removes the entries of one address, but keeps the broker's name.
 func (t *tables) forget(b *liveBroker) {
 	delete(t.live, b.addr)
-	delete(t.filters, b.addr)
 	delete(t.brokers[b.name].Addrs, b.id)
 }
 
@@ -279,16 +264,8 @@ func (t *tables) drop(b *liveBroker) {
 		return
 	}
 	delete(t.brokers, b.name)
-	t.leaveCluster(d)
 	for topic := range t.topics {
 		t.unlist(topic, b.name)
-	}
-}
-
-func (t *tables) leaveCluster(d *route.BrokerData) {
-	delete(t.clusters[d.Cluster], d.BrokerName)
-	if len(t.clusters[d.Cluster]) == 0 {
-		delete(t.clusters, d.Cluster)
 	}
 }
 
@@ -346,7 +323,7 @@ func (t *tables) deleteTopic(topic, cluster string) {
 		delete(t.topics, topic)
 		return
 	}
-	for name := range t.clusters[cluster] {
+	for _, name := range t.clusters()[cluster] {
 		t.unlist(topic, name)
 	}
 }

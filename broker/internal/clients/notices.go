@@ -17,10 +17,10 @@ type Notices struct {
 	log      *slog.Logger
 	senders  sync.WaitGroup // of the late notices
 	changed  chan struct{}  // holds one token when a group has changed
+	late     sync.Map       // the lateNotices that wait for room in a connection's buffer
 
 	mu     sync.Mutex
 	groups map[string]*groupNotice
-	late   map[lateNotice]struct{} // notices that wait for room in a connection's buffer
 }
 
 // groupNotice is the notification state of one group.
@@ -36,7 +36,7 @@ type lateNotice struct {
 
 // NewNotices returns the notices for the clients of a registry.
 func NewNotices(r *Registry, log *slog.Logger) *Notices {
-	return &Notices{registry: r, log: log, changed: make(chan struct{}, 1), groups: map[string]*groupNotice{}, late: map[lateNotice]struct{}{}}
+	return &Notices{registry: r, log: log, changed: make(chan struct{}, 1), groups: map[string]*groupNotice{}}
 }
 
 // Add records that a group has changed.
@@ -85,21 +85,6 @@ func (n *Notices) untilNext(now time.Time) time.Duration {
 	return left
 }
 
-// addLate records a waiting notice. It returns false if the same notice is already waiting.
-func (n *Notices) addLate(l lateNotice) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	_, there := n.late[l]
-	n.late[l] = struct{}{}
-	return !there
-}
-
-func (n *Notices) removeLate(l lateNotice) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.late, l)
-}
-
 const (
 	// noticePause is a group's pause per notified client. Every client fetches the member list after a notice, so the
 	// work is quadratic. Changes during the pause share one notice.
@@ -126,12 +111,15 @@ func (n *Notices) Run(ctx context.Context) {
 func (n *Notices) send(ctx context.Context, s Session, group string) {
 	now, cancel := context.WithCancel(ctx)
 	cancel()
+	if err := s.GroupChanged(now, group); !errors.Is(err, context.Canceled) {
+		return
+	}
 	late := lateNotice{s, group}
-	if err := s.GroupChanged(now, group); !errors.Is(err, context.Canceled) || !n.addLate(late) {
+	if _, waits := n.late.LoadOrStore(late, nil); waits {
 		return
 	}
 	n.senders.Go(func() {
-		defer n.removeLate(late)
+		defer n.late.Delete(late)
 		soon, cancel := context.WithTimeout(ctx, NoticeTimeout)
 		defer cancel()
 		if err := s.GroupChanged(soon, group); err != nil {

@@ -54,12 +54,10 @@ func (r *Registry) JoinProducer(group string, m Member) {
 	defer r.mu.Unlock()
 	members := r.producers[group]
 	if _, there := members[c]; !there {
-		if len(group) > maxProducerGroup {
+		if len(group) > maxProducerGroup || r.counted[c] >= MaxGroups {
 			return
 		}
-		if !r.count(c) {
-			return
-		}
+		r.counted[c]++
 	}
 	if members == nil {
 		members = map[Session]*Member{}
@@ -73,16 +71,7 @@ func (r *Registry) JoinProducer(group string, m Member) {
 // maxProducerGroup limits a producer group's name, in bytes. Clients allow 255 characters.
 const maxProducerGroup = 1 << 10
 
-// count counts one more group for a connection. It returns false at the limit.
-func (r *Registry) count(c Session) bool {
-	if r.counted[c] >= MaxGroups {
-		return false
-	}
-	r.counted[c]++
-	return true
-}
-
-// uncount reverses count.
+// uncount counts one group less for a connection.
 func (r *Registry) uncount(c Session) {
 	r.counted[c]--
 	if r.counted[c] == 0 {
@@ -119,7 +108,7 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 		return false, fmt.Errorf("group %s: %w", h.Group, errTooManySubscriptions)
 	}
 	if !there {
-		r.count(c)
+		r.counted[c]++
 	}
 	r.consumers[h.Group] = g
 	g.kind, g.model, g.from = h.Kind, h.Model, h.From
@@ -145,12 +134,11 @@ func (g *consumerGroup) hasRival(m *Member) bool {
 func (r *Registry) LeaveProducer(group string, c Session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if members := r.producers[group]; members != nil {
-		r.dropProducer(group, members, c)
-	}
+	r.dropProducer(group, c)
 }
 
-func (r *Registry) dropProducer(group string, members map[Session]*Member, c Session) {
+func (r *Registry) dropProducer(group string, c Session) {
+	members := r.producers[group]
 	if _, there := members[c]; there {
 		r.uncount(c)
 	}
@@ -190,8 +178,8 @@ func (r *Registry) dropConsumer(group string, c Session) bool {
 func (r *Registry) Lost(c Session) (groups []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for group, members := range r.producers {
-		r.dropProducer(group, members, c)
+	for group := range r.producers {
+		r.dropProducer(group, c)
 	}
 	for group := range r.consumers {
 		if r.dropConsumer(group, c) {

@@ -54,7 +54,8 @@ type state struct {
 	moved   atomic.Bool // see SetMoved
 	acl     *acl.File   // nil: no access control
 	hook    Hook
-	peers   *peers.Link // nil unless a member runs the broker
+	pulled  func(group, topic string, queueID int32, messages int) // may be nil
+	peers   *peers.Link                                            // nil unless a member runs the broker
 	closed  atomic.Bool
 
 	configuring service.Turn                     // held while an administrator changes settings or topics
@@ -93,7 +94,7 @@ func New(ctx context.Context, o *Config) *Core {
 		host: o.Host, log: o.Logger, began: time.Now(), acl: o.ACL, hook: o.Hook, peers: o.Peers, configuring: service.NewTurn(),
 		topics: meta.NewTopics(), groups: meta.NewConsumerGroups(), modes: meta.NewModes(), locks: locks.New(o.Settings.LockTimeout),
 		clients: clients.NewRegistry(), poppers: clients.NewPoppers(), waiting: waiting.NewRoom(o.Settings.MaxHeld), traffic: rates.New(),
-		creators: meta.NewCreators(),
+		creators: meta.NewCreators(), pulled: o.Pulled,
 	}
 	s.topics.Light = o.Settings.Light.Reads
 	s.current.Store(o.Settings)
@@ -101,8 +102,8 @@ func New(ctx context.Context, o *Config) *Core {
 	return &Core{
 		state:        s,
 		Sends:        &Sends{state: s, admission: o.Admission, stop: ctx.Done(), clock: o.Now},
-		Reads:        &Reads{state: s, pulled: o.Pulled},
-		Pops:         &Pops{s, o.Pulled},
+		Reads:        &Reads{state: s},
+		Pops:         &Pops{s},
 		Members:      &Members{s, clients.NewNotices(s.clients, s.log)},
 		Transactions: &Transactions{s}, Retries: &Retries{s}, Offsets: &Offsets{s}, Topics: &Topics{s}, Groups: &Groups{s}, Admin: &Admin{s},
 	}

@@ -147,9 +147,9 @@ func TestAWaiterWakesOnlyForWhatItWants(t *testing.T) {
 			woken bool
 		}{
 			{waiting.Wish{Topic: "T", QueueID: 2, Tags: filter.ParseTags("a")}, true},
-			{waiting.Wish{Topic: "T", QueueID: waiting.AnyQueue}, true},
-			{waiting.Wish{Topic: "T", QueueID: waiting.AnyQueue, Tags: filter.ParseTags("b")}, false},
-			{waiting.Wish{Topic: "U", QueueID: waiting.AnyQueue}, false},
+			{waiting.Wish{Topic: "T", QueueID: 2}, true},
+			{waiting.Wish{Topic: "T", QueueID: 2, Tags: filter.ParseTags("b")}, false},
+			{waiting.Wish{Topic: "U", QueueID: 2}, false},
 			{waiting.Wish{Topic: "T", QueueID: 1}, false},
 			{waiting.Wish{Topic: "T", QueueID: 2, From: 100}, false},
 		} {

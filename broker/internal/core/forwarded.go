@@ -2,7 +2,6 @@ package core
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -172,16 +170,10 @@ func (c *state) checkMove(ctx context.Context, who *Caller, group string, q name
 
 // pass checks the first records between two queue offsets, and returns the offset after them.
 func (s *originFilter) pass(ctx context.Context, id int32, from, to int64) (next int64, err error) {
-	res, err := s.get(ctx, rocketstore.GetRequest{Topic: s.topic, QueueID: id, Offset: from, Max: int(min(to-from, MaxPop))})
-	defer res.Release()
-	if err != nil && !errors.Is(err, rocketstore.ErrCorrupt) {
-		return from, err
-	}
-	return max(res.Next, from+1), mappedfile.Guard("commitlog", func() error {
-		for i := range res.Records {
-			if _, err := s.judge(ctx, &res.Records[i]); err != nil && res.Offsets[i] < to {
-				return s.refuse(res.Offsets[i], err)
-			}
+	req := rocketstore.GetRequest{Topic: s.topic, QueueID: id, Offset: from, Max: int(min(to-from, MaxPop))}
+	return s.visit(ctx, req, func(r *commitlog.Record, offset int64) error {
+		if _, err := s.judge(ctx, r); err != nil && offset < to {
+			return s.refuse(offset, err)
 		}
 		return nil
 	})

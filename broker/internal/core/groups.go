@@ -76,7 +76,7 @@ func (c *Groups) deleteWork(ctx context.Context, name string) error {
 
 // forget removes what the broker itself holds about a group.
 func (c *Groups) forget(name string) error {
-	_, err := c.groups.Remove(name)
+	err := c.groups.Remove(name)
 	c.popping.Drop(func(k pop.Key) bool { return k.Group == name })
 	c.traffic.Forget(func(k rates.Key) bool { return k.Group == name })
 	return err
@@ -126,31 +126,21 @@ func (c *Groups) hideKeys(who *Caller, rows []groupadmin.Row) {
 }
 
 // PeekGroup calls read with a group's settings, if it has any. The front must have admitted a member of the group before.
-func (c *Core) PeekGroup(name string, read func(*config.Group)) {
-	c.groups.Read(func(file *config.SubscriptionGroups) {
-		if g, ok := file.Table.Get(name); ok {
-			read(g)
-		}
-	})
-}
+func (c *Core) PeekGroup(name string, read func(*config.Group)) { c.groups.ReadEntry(name, read) }
 
 // Read calls read with a group's settings, which read must neither change nor keep. As in RocketMQ, it creates a missing
 // group if automatic creation is on.
-func (c *Groups) Read(ctx context.Context, who *Caller, name string, read func(*config.Group)) (err error) {
+func (c *Groups) Read(ctx context.Context, who *Caller, name string, read func(*config.Group)) error {
 	if err := c.admit(ctx, who, memberOf(name).as(access.Get).readOnly()); err != nil {
 		return err
 	}
 	if _, _, err := c.findGroup(who.Owner(), name); err != nil {
 		return err
 	}
-	c.groups.Read(func(file *config.SubscriptionGroups) {
-		if g, ok := file.Table.Get(name); ok {
-			read(g)
-		} else {
-			err = noGroup(name)
-		}
-	})
-	return err
+	if !c.groups.ReadEntry(name, read) {
+		return noGroup(name)
+	}
+	return nil
 }
 
 // Topics returns the topics in which a group has offsets.

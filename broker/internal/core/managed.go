@@ -8,12 +8,12 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Rights follow the message in administration too. A change of a group or of a derived topic can destroy or hold up the messages
@@ -129,33 +129,21 @@ func (c *state) originalsIn(ctx context.Context, topic string) (map[string]bool,
 			found[o.Topic] = true
 		}
 	}
+	add := func(r *commitlog.Record, _ int64) error {
+		for _, o := range c.originsOf(nil, string(r.Topic), borrow(r.Properties)) {
+			if !found[o.Topic] {
+				found[strings.Clone(o.Topic)] = true
+			}
+		}
+		return nil
+	}
 	for q, err := range c.store.Queues(ctx) {
 		for next := q.Min; err == nil && q.Topic == topic && next < q.Max; {
-			next, err = c.addOriginals(ctx, found, rocketstore.GetRequest{Topic: topic, QueueID: q.QueueID, Offset: next, Max: MaxPop})
+			next, err = c.visit(ctx, rocketstore.GetRequest{Topic: topic, QueueID: q.QueueID, Offset: next, Max: MaxPop}, add)
 		}
 		if err != nil && !errors.Is(err, rocketstore.ErrDiskFull) { // a deletion may be meant to make room
 			return nil, err
 		}
 	}
 	return found, nil
-}
-
-// addOriginals adds the original topics of some records, and returns the queue offset after them.
-func (c *state) addOriginals(ctx context.Context, found map[string]bool, req rocketstore.GetRequest) (next int64, err error) {
-	res, err := c.get(ctx, req)
-	defer res.Release()
-	if err != nil && !errors.Is(err, rocketstore.ErrCorrupt) {
-		return 0, err
-	}
-	return max(res.Next, req.Offset+1), mappedfile.Guard("commitlog", func() error {
-		for i := range res.Records {
-			r := &res.Records[i]
-			for _, o := range c.originsOf(nil, string(r.Topic), borrow(r.Properties)) {
-				if !found[o.Topic] {
-					found[strings.Clone(o.Topic)] = true
-				}
-			}
-		}
-		return nil
-	})
 }

@@ -23,10 +23,7 @@ import (
 )
 
 // Pops are the operations of POP consumers, who take messages for a time and acknowledge each one.
-type Pops struct {
-	*state
-	pulled func(group, topic string, queueID int32, messages int) // may be nil
-}
+type Pops struct{ *state }
 
 // Popped is a message that is handed out. A retry has the topic and the queue id of its original.
 type Popped = jobs.Delivery
@@ -261,10 +258,7 @@ func (p *Pop) count(got []Popped) {
 	for i := range got {
 		n, bytes = n+1, bytes+int(got[i].Size())
 		if id := got[i].Message.QueueID; i+1 == len(got) || got[i+1].Message.QueueID != id {
-			c.traffic.CountPulled(k.Topic, k.Group, n, bytes)
-			if c.pulled != nil {
-				c.pulled(k.Group, k.Topic, id, n)
-			}
+			c.countPulled(k.Group, names.Queue{Topic: k.Topic, ID: id}, n, bytes)
 			n, bytes = 0, 0
 		}
 	}

@@ -107,14 +107,10 @@ func (c *state) listCopies(k pop.Key) {
 	retries, dead := jobs.RetryTopic(k.Topic, k.Group), names.DeadLetterPrefix+k.Group
 	for _, topic := range [...]string{retries, dead} {
 		lock := c.uses.enter(topic)
-		creatable := c.topics.Lacks(topic) && len(topic) <= c.dialect.MaxRetryTopicLength
 		needed := func() bool { return !c.isEmpty(topic) || !c.isEmpty(dead) }
-		if creatable && needed() && c.topics.HasSpareRoom(topic) {
+		if c.topics.Lacks(topic) && needed() && len(topic) <= c.dialect.MaxRetryTopicLength && c.topics.HasSpareRoom(topic) {
 			made, err := c.topics.CreateAll([]*config.Topic{meta.PlainTopic(topic, 1)})
-			if made {
-				c.log.Info("topic created", "topic", topic, "queues", 1)
-				c.host.TopicsChanged()
-			}
+			c.announce(made, topic, 1)
 			if err != nil {
 				c.log.Warn("cannot list a topic of a POP group; will retry", "topic", topic, "err", err)
 			}

@@ -19,8 +19,7 @@ import (
 // Reads are the operations that return messages.
 type Reads struct {
 	*state
-	pulled func(group, topic string, queueID int32, messages int) // may be nil
-	lists  sync.Pool                                              // *[][]byte for the records of one read
+	lists sync.Pool // *[][]byte for the records of one read
 }
 
 // PullRequest asks for the messages of one queue.

@@ -211,10 +211,15 @@ func (p *Pull) countPulled(n, size int, next int64) {
 	if strings.HasPrefix(topic, names.RetryPrefix) {
 		c.owner.Jobs.RecordPulledRetries(p.group)
 	}
-	c.traffic.CountPulled(topic, p.group, n, size)
+	c.countPulled(p.group, p.Queue(), n, size)
 	c.traffic.SetPullOffset(topic, p.group, p.wish.QueueID, next)
+}
+
+// countPulled counts messages that a consumer gets, and tells the hook.
+func (c *state) countPulled(group string, q names.Queue, n, size int) {
+	c.traffic.CountPulled(q.Topic, group, n, size)
 	if c.pulled != nil {
-		c.pulled(p.group, topic, p.wish.QueueID, n)
+		c.pulled(group, q.Topic, q.ID, n)
 	}
 }
 

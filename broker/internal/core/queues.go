@@ -2,12 +2,15 @@ package core
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // get is [rocketstore.Store.Get] as RocketMQ answers: a queue whose name no message can have is merely unknown.
@@ -63,4 +66,21 @@ func (c *state) rawOf(who *Caller, topic string, offset int64) ([]byte, error) {
 		return nil, c.deny(err)
 	}
 	return raw, nil
+}
+
+// visit calls f for the records of one read, until it fails. It returns the queue offset after them, and passes over damage.
+func (c *state) visit(ctx context.Context, req rocketstore.GetRequest, f func(r *commitlog.Record, offset int64) error) (next int64, err error) {
+	res, err := c.get(ctx, req)
+	defer res.Release()
+	if err != nil && !errors.Is(err, rocketstore.ErrCorrupt) {
+		return req.Offset, err
+	}
+	return max(res.Next, req.Offset+1), mappedfile.Guard(derive.CommitLogDir, func() error {
+		for i := range res.Records {
+			if err := f(&res.Records[i], res.Offsets[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }

@@ -53,10 +53,7 @@ func (c *Sends) topicForSend(s *SendRequest) (meta.Topic, error) {
 				"topic", s.Topic, "asked", s.DefaultQueues, "template", s.DefaultTopic)
 		}
 	}
-	if made { // also if it is not saved yet
-		c.log.Info("topic created", "topic", s.Topic, "queues", t.WriteQueues)
-		c.host.TopicsChanged()
-	}
+	c.announce(made, s.Topic, t.WriteQueues)
 	switch {
 	case err != nil:
 		_, err = outcome(err, false)

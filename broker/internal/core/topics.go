@@ -83,9 +83,14 @@ func (c *Topics) putTopics(ctx context.Context, list []meta.TopicSpec) error {
 // ensureTopic creates and registers a missing topic that the broker needs.
 func (c *state) ensureTopic(by share.Owner, name string, queues int32) (meta.Topic, error) {
 	t, made, err := c.topics.Ensure(by, name, queues)
+	c.announce(made, name, queues)
+	return t, err
+}
+
+// announce logs and registers a topic if it was just made, even if it is not saved yet.
+func (c *state) announce(made bool, topic string, queues int32) {
 	if made {
-		c.log.Info("topic created", "topic", name, "queues", queues)
+		c.log.Info("topic created", "topic", topic, "queues", queues)
 		c.host.TopicsChanged()
 	}
-	return t, err
 }

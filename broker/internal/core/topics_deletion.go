@@ -39,7 +39,7 @@ func (c *Topics) Delete(ctx context.Context, who *Caller, name string) error {
 			return err
 		}
 	}
-	if _, err := c.topics.Remove(name); err != nil { // the store writes no record for a topic that it has nothing of
+	if err := c.topics.Remove(name); err != nil { // the store writes no record for a topic that it has nothing of
 		return err
 	}
 	c.traffic.Forget(func(k rates.Key) bool { return k.Topic == name })

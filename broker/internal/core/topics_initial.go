@@ -95,8 +95,8 @@ func (c *Topics) adoptTopics(ctx context.Context) error {
 // systemTopics returns the topics that a broker creates at startup.
 func systemTopics(o *Settings, rules *dialect.Dialect) []*config.Topic {
 	of := func(name string, queues, perm int32) *config.Topic {
-		t := config.NewTopic(name)
-		t.ReadQueues, t.WriteQueues, t.Perm = queues, queues, perm
+		t := meta.PlainTopic(name, queues)
+		t.Perm = perm
 		return t
 	}
 	usable := func(no bool) int32 {
@@ -131,17 +131,13 @@ func (c *state) addSystemTopics() error {
 	o := c.settings()
 	_, err := c.topics.CreateAll(systemTopics(o, c.dialect))
 	if meta.UnlessDiskFull(err) == nil && o.NoAutoTopics {
-		_, err = c.topics.Remove(names.AutoCreateTopic)
+		err = c.topics.Remove(names.AutoCreateTopic)
 	}
 	return err
 }
 
 // isSystemTopic reports whether a topic is reserved. Administrators cannot create or delete reserved topics.
 func (c *Topics) isSystemTopic(name string) bool {
-	for _, t := range systemTopics(c.settings(), c.dialect) {
-		if t.Name == name {
-			return true
-		}
-	}
-	return name == c.settings().TraceTopicName || name != names.TraceTopic && names.IsSystem(name)
+	created := slices.ContainsFunc(systemTopics(c.settings(), c.dialect), func(t *config.Topic) bool { return t.Name == name })
+	return created || name == c.settings().TraceTopicName || name != names.TraceTopic && names.IsSystem(name)
 }

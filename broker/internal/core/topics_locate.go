@@ -60,10 +60,7 @@ func (c *Topics) createForAllTypes(by share.Owner, name string) error {
 	t := meta.PlainTopic(strings.Clone(name), min(clientDefaultQueues, c.settings().DefaultTopicQueues))
 	t.Attributes.Set("message.type", "MIXED")
 	_, made, err := c.topics.Add(by, t)
-	if made {
-		c.log.Info("topic created", "topic", name)
-		c.host.TopicsChanged()
-	}
+	c.announce(made, name, t.WriteQueues)
 	return err
 }
 

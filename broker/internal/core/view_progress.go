@@ -50,11 +50,8 @@ func (c *View) AllConsumption(ctx context.Context, ordered bool) (all []GroupCon
 		g := GroupConsumption{Group: group}
 		for _, topic := range c.parts().ConsumedTopics(group) {
 			t, known := c.topics.Get(topic)
-			if !known {
-				continue
-			}
 			wanted := !ordered || t.Order
-			if !wanted || !c.clients.MaySubscribe(group, topic) {
+			if !known || !wanted || !c.clients.MaySubscribe(group, topic) {
 				continue
 			}
 			var one Consumption

@@ -59,7 +59,7 @@ func (s *Service) guardMethod(d grpc.MethodDesc) grpc.MethodHandler {
 		if err == nil {
 			e.queue(callSize/2 + proto.Size(answer.(proto.Message)))
 		}
-		return answer, err
+		return answer, explainUnsupported(d.MethodName, err)
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *Service) guardStream(d grpc.StreamDesc) grpc.StreamHandler {
 		if d.ClientStreams {
 			return d.Handler(service, &telemetryStream{ServerStream: stream, call: e})
 		}
-		return d.Handler(service, receiveStream{stream, e})
+		return explainUnsupported(d.StreamName, d.Handler(service, receiveStream{stream, e}))
 	}
 }
 

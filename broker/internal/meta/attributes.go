@@ -92,13 +92,9 @@ func (c AttributeChanges) Age() time.Duration {
 }
 
 // Age returns how long a topic keeps its messages, or 0 if it has no limit of its own.
-func (t *Topics) Age(name string) time.Duration {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if c, ok := t.entries.Get(name); ok {
-		return ageOf(c)
-	}
-	return 0
+func (t *Topics) Age(name string) (age time.Duration) {
+	t.ReadEntry(name, func(c *config.Topic) { age = ageOf(c) })
+	return age
 }
 
 // Ages returns the ages above 0, by topic.

@@ -12,12 +12,8 @@ import (
 // CheckAttributes refuses the attributes in a change of a group that this broker cannot honor.
 // A change may remove an attribute, or repeat one that the group has.
 func (g *ConsumerGroups) CheckAttributes(change *config.Group) error {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
 	var has map[string]string
-	if old, ok := g.entries.Get(change.Name); ok {
-		has = maps.Collect(old.Attributes.All())
-	}
+	g.ReadEntry(change.Name, func(old *config.Group) { has = maps.Collect(old.Attributes.All()) })
 	for key, value := range change.Attributes.All() {
 		old, ok := has[key]
 		repeats := ok && old == value

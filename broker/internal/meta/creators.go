@@ -16,12 +16,14 @@ const topicKey, groupKey, lightKey = "topic:", "group:", "light:"
 //
 // The periodic save writes it, so that a creation waits for no second file. A crash can then cost the latest entries, and
 // their creator gets that much again, from its reserve. At a limit the file is written at once, so this cannot repeat.
-type Creators struct{ table[ownfile.Creator] }
+type Creators struct {
+	table[ownfile.Creators, ownfile.Creator]
+}
 
 // NewCreators returns an empty table.
 func NewCreators() *Creators {
 	file := &ownfile.Creators{}
-	return &Creators{table[ownfile.Creator]{file: file, header: &config.Header{}, entries: &file.Content.Creators}} // the file has no version
+	return &Creators{table[ownfile.Creators, ownfile.Creator]{file: file, header: &config.Header{}, entries: &file.Content.Creators}} // the file has no version
 }
 
 func (c *Creators) record(key string, by share.Owner, inReserve bool) {
@@ -50,13 +52,8 @@ func (c *Creators) take(l *share.Ledger, key string, by share.Owner, limit int, 
 
 // restore counts an existing topic or group in a ledger.
 func (c *Creators) restore(l *share.Ledger, key string) {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	creator, known := c.entries.Get(key)
-	if !known {
-		l.Restore(share.Owner{}, 1, false)
-		return
-	}
+	var creator ownfile.Creator // nobody, unless it has an entry
+	c.ReadEntry(key, func(known *ownfile.Creator) { creator = *known })
 	address, _ := netip.ParseAddr(creator.Address) // an account has none
 	l.Restore(share.Owner{Account: creator.Account, Address: address}, 1, creator.InReserve)
 }

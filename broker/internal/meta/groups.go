@@ -39,8 +39,7 @@ func RetryLimit(ofGroup, ofClient int32) int32 {
 
 // ConsumerGroups is config/subscriptionGroup.json in memory.
 type ConsumerGroups struct {
-	table[config.Group]
-	forbidden *config.Map[string, *config.Map[string, int32]] // permission bits by group and topic; part of the file
+	table[config.SubscriptionGroups, config.Group]
 
 	quota    func() Quota
 	creators *Creators
@@ -52,7 +51,7 @@ type ConsumerGroups struct {
 func NewConsumerGroups() *ConsumerGroups {
 	file := &config.SubscriptionGroups{}
 	return &ConsumerGroups{
-		file: file, header: &file.Header, entries: &file.Table, forbidden: &file.Forbidden,
+		file: file, header: &file.Header, entries: &file.Table,
 		quota: noQuota, creators: NewCreators(), unlisted: map[string]bool{},
 	}
 }
@@ -79,14 +78,9 @@ func CheckGroup(g *config.Group) error {
 }
 
 // Get returns a group's settings.
-func (g *ConsumerGroups) Get(name string) (ConsumerGroup, bool) {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	c, ok := g.entries.Get(name)
-	if !ok {
-		return ConsumerGroup{}, false
-	}
-	return groupOf(c), true
+func (g *ConsumerGroups) Get(name string) (group ConsumerGroup, ok bool) {
+	ok = g.ReadEntry(name, func(c *config.Group) { group = groupOf(c) })
+	return group, ok
 }
 
 func groupOf(c *config.Group) ConsumerGroup {
@@ -139,7 +133,7 @@ func (g *ConsumerGroups) Create(by share.Owner, names []string) error {
 
 // Put creates or updates groups, whose Attributes are changes. An existing entry keeps the fields that this broker does not know.
 func (g *ConsumerGroups) Put(list []*config.Group) error {
-	_, err := g.update(func() bool {
+	return g.Edit(func(*config.SubscriptionGroups) bool {
 		for _, c := range list {
 			changes := AttributeChanges(maps.Collect(c.Attributes.All()))
 			c.Attributes = config.Map[string, string]{}
@@ -157,7 +151,6 @@ func (g *ConsumerGroups) Put(list []*config.Group) error {
 		}
 		return true
 	})
-	return err
 }
 
 // Names returns the sorted names of all groups.
@@ -175,7 +168,7 @@ func (g *ConsumerGroups) Names() (names []string) {
 func (g *ConsumerGroups) MayPull(name, topic string) bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	if topics, ok := g.forbidden.Get(name); ok {
+	if topics, ok := g.file.Forbidden.Get(name); ok {
 		bits, _ := topics.Get(topic)
 		return bits&config.PermRead == 0
 	}
@@ -184,11 +177,11 @@ func (g *ConsumerGroups) MayPull(name, topic string) bool {
 
 // SetMayPull allows or forbids a group to read a topic.
 func (g *ConsumerGroups) SetMayPull(name, topic string, allowed bool) error {
-	_, err := g.update(func() bool {
-		topics, ok := g.forbidden.Get(name)
+	return g.Edit(func(*config.SubscriptionGroups) bool {
+		topics, ok := g.file.Forbidden.Get(name)
 		if !ok {
 			topics = &config.Map[string, int32]{}
-			g.forbidden.Set(name, topics)
+			g.file.Forbidden.Set(name, topics)
 		}
 		if allowed {
 			topics.Delete(topic)
@@ -196,38 +189,19 @@ func (g *ConsumerGroups) SetMayPull(name, topic string, allowed bool) error {
 			topics.Set(topic, config.PermRead)
 		}
 		if topics.Len() == 0 {
-			g.forbidden.Delete(name)
+			g.file.Forbidden.Delete(name)
 		}
 		return true
 	})
-	return err
 }
 
 // Remove deletes a group and its forbidden topics.
-func (g *ConsumerGroups) Remove(name string) (existed bool, err error) {
+func (g *ConsumerGroups) Remove(name string) error {
 	g.mu.Lock()
-	g.forbidden.Delete(name)
+	g.file.Forbidden.Delete(name)
 	delete(g.unlisted, name)
 	g.counted = nil
 	g.mu.Unlock()
 	g.creators.forget(groupKey + name)
 	return g.table.Remove(name)
-}
-
-// Read calls read with the whole file, which read must neither change nor keep.
-func (g *ConsumerGroups) Read(read func(*config.SubscriptionGroups)) {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	read(g.file.(*config.SubscriptionGroups))
-}
-
-// Edit lets edit change the whole file, and saves it if edit reports a change.
-func (g *ConsumerGroups) Edit(edit func(*config.SubscriptionGroups) bool) error {
-	_, err := g.update(func() bool { return edit(g.file.(*config.SubscriptionGroups)) })
-	return err
-}
-
-// Follow gives a follower the groups that its member has applied.
-func (g *ConsumerGroups) Follow(textOf func(file string) []byte) error {
-	return follow[config.SubscriptionGroups](&g.table, textOf)
 }

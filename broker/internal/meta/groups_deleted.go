@@ -4,8 +4,6 @@ import (
 	"maps"
 	"strings"
 	"time"
-
-	"github.com/rocketstore/rocketstore/config"
 )
 
 // A group without an entry may still be in use, by an embedding program or after an import. So the table remembers which groups were
@@ -15,14 +13,14 @@ import (
 // Call it before Remove, which saves the file.
 func (g *ConsumerGroups) NoteDeleted(name string, withOffsets map[string]bool) {
 	g.apply(func() (changed bool) {
-		for earlier := range maps.Collect(g.deleted().All()) {
+		for earlier := range maps.Collect(g.file.Deleted.All()) {
 			if !withOffsets[earlier] {
-				g.deleted().Delete(earlier)
+				g.file.Deleted.Delete(earlier)
 				changed = true
 			}
 		}
 		if withOffsets[name] {
-			g.deleted().Set(strings.Clone(name), time.Now().UnixMilli())
+			g.file.Deleted.Set(strings.Clone(name), time.Now().UnixMilli())
 		}
 		return changed || withOffsets[name]
 	})
@@ -32,11 +30,7 @@ func (g *ConsumerGroups) NoteDeleted(name string, withOffsets map[string]bool) {
 func (g *ConsumerGroups) IsDeleted(name string) bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	_, deleted := g.deleted().Get(name)
+	_, deleted := g.file.Deleted.Get(name)
 	_, listed := g.entries.Get(name)
 	return deleted && !listed
-}
-
-func (g *ConsumerGroups) deleted() *config.Map[string, int64] {
-	return &g.file.(*config.SubscriptionGroups).Deleted
 }

@@ -48,14 +48,9 @@ func specOf(name string, c *config.Topic, perm int32) TopicSpec {
 }
 
 // Spec describes one topic.
-func (t *Topics) Spec(name string) (TopicSpec, bool) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	c, ok := t.entries.Get(name)
-	if !ok {
-		return TopicSpec{}, false
-	}
-	return specOf(name, c, c.Perm), true
+func (t *Topics) Spec(name string) (spec TopicSpec, ok bool) {
+	ok = t.ReadEntry(name, func(c *config.Topic) { spec = specOf(name, c, c.Perm) })
+	return spec, ok
 }
 
 // Listing describes all topics at one version.

@@ -12,8 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 )
 
-// table is a versioned file of named entries in config/, held in memory.
-type table[T any] struct {
+// table is a versioned file of named entries in config/, held in memory. *F is a [config.Table].
+type table[F, T any] struct {
 	// Shared must be set before the first edit if other brokers serve from the saved table. No save is then put off.
 	Shared bool
 
@@ -26,13 +26,13 @@ type table[T any] struct {
 
 	mu      sync.RWMutex
 	edits   int64 // counts the changes
-	file    config.Table
+	file    *F
 	header  *config.Header          // part of file
 	entries *config.Map[string, *T] // part of file
 }
 
 // Attach connects the table to the store that has loaded its file.
-func (t *table[T]) Attach(s *rocketstore.Store) {
+func (t *table[F, T]) Attach(s *rocketstore.Store) {
 	t.store, t.header.Line = s, s.Dialect().Name
 	if t.header.Version == nil {
 		t.header.Version = &config.DataVersion{Timestamp: time.Now().UnixMilli()}
@@ -40,23 +40,47 @@ func (t *table[T]) Attach(s *rocketstore.Store) {
 }
 
 // update runs edit under the lock. If edit reports a change, update advances the version and saves the file.
-func (t *table[T]) update(edit func() bool) (changed bool, err error) {
+func (t *table[F, T]) update(edit func() bool) (changed bool, err error) {
 	if !t.apply(edit) {
 		return false, nil
 	}
 	return true, t.SaveEdits()
 }
 
+// Edit lets edit change the whole file under the lock, and saves it if edit reports a change.
+func (t *table[F, T]) Edit(edit func(*F) bool) error {
+	_, err := t.update(func() bool { return edit(t.file) })
+	return err
+}
+
+// Read calls read with the whole file, which read must neither change nor keep.
+func (t *table[F, T]) Read(read func(*F)) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	read(t.file)
+}
+
+// ReadEntry is Read for one entry. It reports whether that exists.
+func (t *table[F, T]) ReadEntry(name string, read func(*T)) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	entry, exists := t.entries.Get(name)
+	if exists {
+		read(entry)
+	}
+	return exists
+}
+
 // updateSoon is update for entries that a consumer's next request would create again after a crash. It leaves the write to the
 // next SaveEdits, so that many new consumers share it.
-func (t *table[T]) updateSoon(edit func() bool) (changed bool, err error) {
+func (t *table[F, T]) updateSoon(edit func() bool) (changed bool, err error) {
 	if t.Shared {
 		return t.update(edit)
 	}
 	return t.apply(edit), nil
 }
 
-func (t *table[T]) apply(edit func() bool) (changed bool) {
+func (t *table[F, T]) apply(edit func() bool) (changed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if changed = edit(); changed {
@@ -67,7 +91,7 @@ func (t *table[T]) apply(edit func() bool) (changed bool) {
 }
 
 // SaveEdits writes the file if it lacks an edit.
-func (t *table[T]) SaveEdits() error {
+func (t *table[F, T]) SaveEdits() error {
 	t.mu.RLock()
 	edits := t.edits
 	t.mu.RUnlock()
@@ -75,7 +99,7 @@ func (t *table[T]) SaveEdits() error {
 }
 
 // saveUpTo writes the file unless it holds so many edits.
-func (t *table[T]) saveUpTo(edits int64) error {
+func (t *table[F, T]) saveUpTo(edits int64) error {
 	t.saveMu.Lock()
 	defer t.saveMu.Unlock()
 	if t.saved >= edits { // concurrent updates share one write
@@ -85,18 +109,13 @@ func (t *table[T]) saveUpTo(edits int64) error {
 }
 
 // File returns the table that the store must load before Attach.
-func (t *table[T]) File() config.Table { return t.file }
+func (t *table[F, T]) File() config.Table { return any(t.file).(config.Table) }
 
 // Lacks reports whether there is no entry of that name.
-func (t *table[T]) Lacks(name string) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	_, exists := t.entries.Get(name)
-	return !exists
-}
+func (t *table[F, T]) Lacks(name string) bool { return !t.ReadEntry(name, func(*T) {}) }
 
 // addMissing adds an entry unless its name exists, and reports whether it did. The caller holds mu.
-func (t *table[T]) addMissing(name string, entry *T) bool {
+func (t *table[F, T]) addMissing(name string, entry *T) bool {
 	_, exists := t.entries.Get(name)
 	if !exists {
 		t.entries.Set(name, entry)
@@ -105,8 +124,8 @@ func (t *table[T]) addMissing(name string, entry *T) bool {
 }
 
 // Remove deletes an entry and saves the file.
-func (t *table[T]) Remove(name string) (existed bool, err error) {
-	existed, err = t.update(func() bool {
+func (t *table[F, T]) Remove(name string) error {
+	existed, err := t.update(func() bool {
 		_, exists := t.entries.Get(name)
 		t.entries.Delete(name)
 		return exists
@@ -114,20 +133,20 @@ func (t *table[T]) Remove(name string) (existed bool, err error) {
 	if !existed {
 		err = t.Save() // an earlier attempt may have failed to save
 	}
-	return existed, err
+	return err
 }
 
 // Save writes the file if its content has changed.
-func (t *table[T]) Save() error {
+func (t *table[F, T]) Save() error {
 	t.saveMu.Lock()
 	defer t.saveMu.Unlock()
 	return t.write()
 }
 
 // write saves a snapshot, so that readers of the table never wait for the disk. The caller holds saveMu.
-func (t *table[T]) write() error {
+func (t *table[F, T]) write() error {
 	t.mu.RLock()
-	snapshot, edits := config.Freeze(t.file), t.edits
+	snapshot, edits := config.Freeze(t.File()), t.edits
 	t.mu.RUnlock()
 	err := t.store.SaveTable(snapshot)
 	if err == nil {
@@ -137,34 +156,34 @@ func (t *table[T]) write() error {
 }
 
 // Version returns the version, which each change advances.
-func (t *table[T]) Version() config.DataVersion {
+func (t *table[F, T]) Version() config.DataVersion {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return *t.header.Version
 }
 
 // Count returns the number of entries.
-func (t *table[T]) Count() int {
+func (t *table[F, T]) Count() int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.entries.Len()
 }
 
-// follow replaces the content of a table whose file has the type F, if its text has changed.
-func follow[F, T any](t *table[T], textOf func(file string) []byte) error {
+// Follow gives a follower the file that its member has applied, if its text has changed.
+func (t *table[F, T]) Follow(textOf func(file string) []byte) error {
 	t.followMu.Lock()
 	defer t.followMu.Unlock()
-	text := textOf(t.file.File())
+	text := textOf(t.File().File())
 	if bytes.Equal(text, t.followed) {
 		return nil
 	}
 	fresh := new(F)
 	if err := config.Decode(text, any(fresh).(config.Table)); err != nil {
-		return fmt.Errorf("the group's %s: %w", t.file.File(), err)
+		return fmt.Errorf("the group's %s: %w", t.File().File(), err)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	*any(t.file).(*F), t.followed = *fresh, text
+	*t.file, t.followed = *fresh, text
 	t.Attach(t.store)
 	return nil
 }

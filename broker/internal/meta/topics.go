@@ -30,7 +30,7 @@ type Topic struct {
 
 // Topics is config/topics.json in memory.
 type Topics struct {
-	table[config.Topic]
+	table[config.Topics, config.Topic]
 	unsaved  map[string]int64 // the edits that have added topics which the file may lack; guarded by mu
 	policyMu sync.Mutex       // held by EditPolicies; before saveMu
 
@@ -65,23 +65,17 @@ func (t *Topics) Get(name string) (Topic, bool) {
 	if !ok || Hidden(name) {
 		return Topic{}, false
 	}
-	view := viewOf(c)
-	view.Unsaved = t.unsaved[name] > 0
-	return view, true
+	kind, _ := c.Attributes.Get("message.type")
+	return Topic{
+		ReadQueues: c.ReadQueues, WriteQueues: c.WriteQueues, Perm: c.Perm, SysFlag: c.SysFlag, Order: c.Order, Compacted: compactlog.IsCompacted(c),
+		Unsaved: t.unsaved[name] > 0, Type: kind,
+	}, true
 }
 
 // Serves reports whether Get finds a topic.
 func (t *Topics) Serves(name string) bool {
 	_, ok := t.Get(name)
 	return ok
-}
-
-func viewOf(c *config.Topic) Topic {
-	kind, _ := c.Attributes.Get("message.type")
-	return Topic{
-		ReadQueues: c.ReadQueues, WriteQueues: c.WriteQueues, Perm: c.Perm, SysFlag: c.SysFlag, Order: c.Order, Compacted: compactlog.IsCompacted(c),
-		Type: kind,
-	}
 }
 
 // Ensure returns a topic, and reports whether it had to create it.
@@ -202,20 +196,17 @@ func (t *Topics) Confirm(name string) error {
 }
 
 // Remove deletes a topic and saves the file.
-func (t *Topics) Remove(name string) (existed bool, err error) {
+func (t *Topics) Remove(name string) error {
 	t.creators.forget(topicKey + name)
 	return t.table.Remove(name)
 }
 
 // Touch advances the version, so that name servers read the topics again.
-func (t *Topics) Touch() error {
-	_, err := t.update(func() bool { return true })
-	return err
-}
+func (t *Topics) Touch() error { return t.Edit(func(*config.Topics) bool { return true }) }
 
 // SetOrder marks exactly the given topics as ordered.
 func (t *Topics) SetOrder(ordered map[string]string) error {
-	_, err := t.update(func() (changed bool) {
+	return t.Edit(func(*config.Topics) (changed bool) {
 		for name, c := range t.entries.All() {
 			if _, want := ordered[name]; want != c.Order {
 				c.Order, changed = want, true
@@ -223,13 +214,6 @@ func (t *Topics) SetOrder(ordered map[string]string) error {
 		}
 		return changed
 	})
-	return err
-}
-
-// Edit runs edit under the lock, and saves the table if edit reports a change.
-func (t *Topics) Edit(edit func(*config.Topics) bool) error {
-	_, err := t.update(func() bool { return edit(t.file.(*config.Topics)) })
-	return err
 }
 
 // EditPolicies is Edit for a change that may begin or end compacted topics. A new policy that is not saved is taken back,
@@ -242,7 +226,7 @@ func (t *Topics) EditPolicies(edit func(*config.Topics) bool) error {
 		for name := range t.entries.All() {
 			listed[name] = true
 		}
-		return edit(t.file.(*config.Topics))
+		return edit(t.file)
 	})
 	if err == nil {
 		return nil
@@ -270,9 +254,4 @@ func (t *Topics) Complete() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.entries.Len() > 0 && !names.PartialTable(t.entries.Get)
-}
-
-// Follow gives a follower the topics that its member has applied.
-func (t *Topics) Follow(textOf func(file string) []byte) error {
-	return follow[config.Topics](&t.table, textOf)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
@@ -56,7 +57,7 @@ type nameServer struct {
 	kick  chan struct{} // a token requests an immediate registration
 	tried chan struct{} // closed after the first attempt
 
-	sending    chan struct{}    // holds a token while a registration is in progress
+	sending    service.Turn     // held while a registration is in progress
 	unanswered atomic.Bool      // the last registration may still be on its way
 	has        []meta.TopicSpec // what the name server has confirmed with route.FieldHasAll; guarded by sending
 
@@ -75,7 +76,7 @@ func New(ctx context.Context, opts *Options) (*Registrar, error) {
 	var err error
 	n.client, err = remoting.NewClient(o)
 	for _, addr := range opts.NameServers {
-		n.servers = append(n.servers, &nameServer{addr: addr, kick: make(chan struct{}, 1), tried: make(chan struct{}), sending: make(chan struct{}, 1), failed: errNoAnswer})
+		n.servers = append(n.servers, &nameServer{addr: addr, kick: make(chan struct{}, 1), tried: make(chan struct{}), sending: service.NewTurn(), failed: errNoAnswer})
 	}
 	return n, err
 }
@@ -118,7 +119,7 @@ func (n *Registrar) keepRegistered(s *nameServer) {
 		interval := n.opts.Every
 		least := min(retryFirst, interval)
 		began := time.Now()
-		err := n.register(n.ctx, s, nil)
+		err := s.sending.Do(n.ctx, func() error { return n.register(n.ctx, s, nil) })
 		if first {
 			close(s.tried)
 		}
@@ -170,7 +171,8 @@ func (n *Registrar) Changed() {
 	var all sync.WaitGroup
 	for _, s := range n.servers {
 		all.Go(func() {
-			if err := n.register(ctx, s, &version); err != nil && n.ctx.Err() == nil {
+			err := s.sending.Do(ctx, func() error { return n.register(ctx, s, &version) })
+			if err != nil && n.ctx.Err() == nil {
 				n.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
 				wait.Signal(s.kick)
 			}
@@ -180,11 +182,8 @@ func (n *Registrar) Changed() {
 }
 
 // register sends the topics, unless the name server already has the needed version. A nil version always sends.
+// The caller holds s.sending.
 func (n *Registrar) register(ctx context.Context, s *nameServer, needed *config.DataVersion) error {
-	if err := s.lock(ctx); err != nil {
-		return err
-	}
-	defer s.unlock()
 	if n.opts.Serving.Ended() {
 		return nil // the broker may already have unregistered
 	}
@@ -298,18 +297,6 @@ func (n *Registrar) applyOrder(body []byte) error {
 	return n.opts.Topics.SetOrder(ordered) // the next registration publishes the change
 }
 
-// lock waits until no other registration is in progress, or until ctx ends.
-func (s *nameServer) lock(ctx context.Context) error {
-	select {
-	case s.sending <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (s *nameServer) unlock() { <-s.sending }
-
 func (s *nameServer) state() *config.DataVersion {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -338,11 +325,10 @@ func (n *Registrar) Unregister(ctx context.Context) {
 			continue
 		}
 		all.Go(func() {
-			err := s.lock(ctx)
-			if err == nil {
-				defer s.unlock()
-				_, err = n.client.Call(ctx, s.addr, remoting.NewRequest(remoting.UnregisterBroker, n.opts.Identity().Fields()...))
-			}
+			err := s.sending.Do(ctx, func() error {
+				_, err := n.client.Call(ctx, s.addr, remoting.NewRequest(remoting.UnregisterBroker, n.opts.Identity().Fields()...))
+				return err
+			})
 			if err != nil {
 				n.opts.Logger.Warn("cannot unregister", "namesrv", s.addr, "err", err)
 			}
@@ -364,9 +350,7 @@ func (n *Registrar) Close() {
 // QueuesOf returns a topic's queues from the first name server that knows the topic. Each server gets one second.
 func (n *Registrar) QueuesOf(ctx context.Context, topic string) (queues []route.QueueData, failed error) {
 	for _, s := range n.servers {
-		attempt, cancel := context.WithTimeout(ctx, time.Second)
-		t, err := n.routeAt(attempt, s.addr, topic)
-		cancel()
+		t, err := n.routeAt(ctx, time.Second, s.addr, topic)
 		if err == nil {
 			return t.Queues, nil
 		}

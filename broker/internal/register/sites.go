@@ -77,9 +77,7 @@ func (n *Registrar) askForSites(ctx context.Context, topic string) (_ []meta.Sit
 	first, answered := int(n.sites.first.Load()), false
 	for i := range n.servers {
 		at := (first + i) % len(n.servers)
-		attempt, cancel := context.WithTimeout(ctx, lookupTime/time.Duration(len(n.servers)))
-		t, err := n.routeAt(attempt, n.servers[at].addr, topic)
-		cancel()
+		t, err := n.routeAt(ctx, lookupTime/time.Duration(len(n.servers)), n.servers[at].addr, topic)
 		if err == nil {
 			n.sites.first.Store(int64(at))
 			return sitesOf(t, n.opts.Identity().Addr), nil
@@ -99,7 +97,9 @@ type unknownTopicError string
 func (e unknownTopicError) Error() string { return string(e) }
 
 // routeAt asks one name server for a topic's route.
-func (n *Registrar) routeAt(ctx context.Context, addr, topic string) (t *route.Topic, err error) {
+func (n *Registrar) routeAt(ctx context.Context, limit time.Duration, addr, topic string) (t *route.Topic, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	resp, err := n.client.Call(ctx, addr, remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", topic)))
 	switch {
 	case err != nil:

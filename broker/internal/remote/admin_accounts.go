@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
@@ -31,7 +30,7 @@ func digestOf(req *remoting.Command) string {
 
 // editAccount changes one account in the file. If create is set, a missing account starts without rights or secret key.
 func editAccount(ctx context.Context, x *call, key string, create bool, change func(*acl.Account) error) (*remoting.Command, error) {
-	return editRules(ctx, x, key, func(r *acl.Rules) error {
+	return x.warn(x.core.Admin.EditRules(ctx, &x.who, core.RulesEdit{Entry: key, Change: func(r *acl.Rules) error {
 		if r.Accounts[key] == nil {
 			if !create {
 				return fmt.Errorf("account %q does not exist", key)
@@ -39,11 +38,7 @@ func editAccount(ctx context.Context, x *call, key string, create bool, change f
 			r.Accounts[key] = &acl.Account{AccessKey: key}
 		}
 		return change(r.Accounts[key])
-	})
-}
-
-func editRules(ctx context.Context, x *call, entry string, change func(*acl.Rules) error) (*remoting.Command, error) {
-	return x.warn(x.core.Admin.EditRules(ctx, &x.who, core.RulesEdit{Entry: entry, Change: change}))
+	}}))
 }
 
 // saveAccount creates or updates an account. Fields that the request omits keep their values.
@@ -78,11 +73,9 @@ func rulesVersion(ctx context.Context, x *call) (*remoting.Command, error) {
 		return nil, err
 	}
 	version := route.DataVersion{Timestamp: v.Changed.UnixMilli(), Counter: v.Loads}.AppendJSON(nil, false)
-	files := fastjson.OpenObject(nil)
-	files.B = append(files.Key(v.Path), version...)
 	resp := x.ok(x.host.Identity().Fields()...)
 	resp.Fields.Set("version", string(version))
-	resp.Fields.Set("allAclFileVersion", string(files.Close()))
+	resp.Fields.Set("allAclFileVersion", string(objectWith(v.Path, version)))
 	return resp, nil
 }
 

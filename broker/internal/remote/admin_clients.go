@@ -55,14 +55,11 @@ func producerConnections(_ context.Context, x *call, v *core.View) (*remoting.Co
 	if len(members) == 0 {
 		return x.req.Refuse(remoting.SystemError, "the producer group[%s] not exist", name), nil
 	}
-	o := fastjson.OpenObject(nil)
-	o.B = fastjson.AppendArray(o.Key("connectionSet"), members, appendConnection)
-	return x.body(o.Close())
+	return x.body(listIn("connectionSet", members, appendConnection))
 }
 
 func allProducers(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	o := fastjson.OpenObject(nil)
-	data := fastjson.OpenObject(o.Key("data"))
+	data := fastjson.OpenObject(nil)
 	for _, group := range v.ProducerGroups() {
 		data.B = fastjson.AppendArray(data.Key(group), v.Producers(group), func(text []byte, c clients.Member) []byte {
 			e := fastjson.OpenObject(text)
@@ -74,8 +71,7 @@ func allProducers(_ context.Context, x *call, v *core.View) (*remoting.Command, 
 			return e.Close()
 		})
 	}
-	o.B = data.Close()
-	return x.body(o.Close())
+	return x.body(objectWith("data", data.Close()))
 }
 
 func groupSubscription(ctx context.Context, x *call) (*remoting.Command, error) {

@@ -15,41 +15,27 @@ import (
 // readGroup decodes a group's settings.
 func readGroup(r *fastjson.Reader) *config.Group {
 	g := config.NewGroup("")
-	r.Object(func(key string) {
-		switch key {
-		case "groupName":
-			g.Name = r.Clone()
-		case "consumeEnable":
-			g.ConsumeEnable = r.Bool()
-		case "consumeFromMinEnable":
-			g.ConsumeFromMinEnable = r.Bool()
-		case "consumeBroadcastEnable":
-			g.ConsumeBroadcastEnable = r.Bool()
-		case "consumeMessageOrderly":
-			g.ConsumeMessageOrderly = r.Bool()
-		case "retryQueueNums":
-			g.RetryQueues = r.Int32()
-		case "retryMaxTimes":
-			g.RetryMaxTimes = r.Int32()
-		case "consumeTimeoutMinute":
-			g.ConsumeTimeoutMinutes = r.Int32()
-		case "groupSysFlag":
-			g.SysFlag = r.Int32()
-		case "groupRetryPolicy":
+	r.Into(fastjson.Members{
+		"groupName":              &g.Name,
+		"consumeEnable":          &g.ConsumeEnable,
+		"consumeFromMinEnable":   &g.ConsumeFromMinEnable,
+		"consumeBroadcastEnable": &g.ConsumeBroadcastEnable,
+		"consumeMessageOrderly":  &g.ConsumeMessageOrderly,
+		"retryQueueNums":         &g.RetryQueues,
+		"retryMaxTimes":          &g.RetryMaxTimes,
+		"consumeTimeoutMinute":   &g.ConsumeTimeoutMinutes,
+		"groupSysFlag":           &g.SysFlag,
+		"groupRetryPolicy": func() {
 			if !r.Null() {
 				if err := g.RetryPolicy.UnmarshalJSON([]byte(r.Raw())); err != nil {
 					r.Fail(err)
 				}
 			}
-		case "attributes":
-			r.Object(func(name string) { g.Attributes.Set(strings.Clone(name), r.Clone()) })
-		case "brokerId":
-			g.BrokerID = r.Int64()
-		case "whichBrokerWhenConsumeSlowly":
-			g.WhichBrokerWhenConsumeSlowly = r.Int64()
-		case "notifyConsumerIdsChangedEnable":
-			g.NotifyConsumerIDsChanged = r.Bool()
-		}
+		},
+		"attributes":                     func() { r.Object(func(name string) { g.Attributes.Set(strings.Clone(name), r.Clone()) }) },
+		"brokerId":                       &g.BrokerID,
+		"whichBrokerWhenConsumeSlowly":   &g.WhichBrokerWhenConsumeSlowly,
+		"notifyConsumerIdsChangedEnable": &g.NotifyConsumerIDsChanged,
 	})
 	return g
 }
@@ -57,11 +43,7 @@ func readGroup(r *fastjson.Reader) *config.Group {
 func appendGroup(text []byte, name string, g *config.Group) []byte {
 	v := fastjson.OpenObject(text)
 	if g.Attributes.Len() > 0 {
-		attributes := fastjson.OpenObject(v.Key("attributes"))
-		for key, value := range g.Attributes.All() {
-			attributes.Text(key, value)
-		}
-		v.B = attributes.Close()
+		v.B = fastjson.AppendObject(v.Key("attributes"), g.Attributes.All(), fastjson.AppendString)
 	}
 	v.Int("brokerId", g.BrokerID)
 	v.Bool("consumeBroadcastEnable", g.ConsumeBroadcastEnable)
@@ -121,7 +103,7 @@ func allGroups(_ context.Context, x *call, v *core.View) (*remoting.Command, err
 	v.ReadGroups(func(file *config.SubscriptionGroups) {
 		o.B = route.DataVersion{Timestamp: file.Version.Timestamp, Counter: file.Version.Counter}.AppendJSON(o.Key("dataVersion"), false)
 		if file.Forbidden.Len() > 0 {
-			o.B = appendForbidden(o.Key("forbiddenTable"), &file.Forbidden)
+			o.B = fastjson.AppendObject(o.Key("forbiddenTable"), file.Forbidden.All(), appendForbidden)
 		}
 		table := fastjson.OpenObject(o.Key("subscriptionGroupTable"))
 		for name, g := range file.Table.All() {
@@ -132,16 +114,8 @@ func allGroups(_ context.Context, x *call, v *core.View) (*remoting.Command, err
 	return x.body(o.Close())
 }
 
-func appendForbidden(text []byte, forbidden *config.Map[string, *config.Map[string, int32]]) []byte {
-	o := fastjson.OpenObject(text)
-	for group, topics := range forbidden.All() {
-		v := fastjson.OpenObject(o.Key(group))
-		for topic, bits := range topics.All() {
-			v.Int(topic, int64(bits))
-		}
-		o.B = v.Close()
-	}
-	return o.Close()
+func appendForbidden(text []byte, topics *config.Map[string, int32]) []byte {
+	return fastjson.AppendObject(text, topics.All(), func(text []byte, bits int32) []byte { return appendInt(text, int64(bits)) })
 }
 
 // groupForbidden reports, and optionally sets, whether a group may read a topic.

@@ -3,7 +3,6 @@ package remote
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
@@ -64,7 +63,7 @@ func encodePositions(x *call, positions []core.Position) (table, list []byte) {
 	for _, p := range positions {
 		byQueue.B = appendInt(route.QueueKey(&byQueue, x.named(p.Queue)), p.Offset)
 	}
-	return fmt.Appendf(nil, `{"offsetTable":%s}`, byQueue.Close()), listIn("offsetTable", positions, func(text []byte, p core.Position) []byte {
+	return objectWith("offsetTable", byQueue.Close()), listIn("offsetTable", positions, func(text []byte, p core.Position) []byte {
 		o := fastjson.OpenObject(text)
 		o.Text("brokerName", x.core.Settings().Name)
 		o.Int("offset", p.Offset)
@@ -85,7 +84,5 @@ func correctionOffsets(ctx context.Context, x *call) (*remoting.Command, error) 
 	if err != nil {
 		return nil, err
 	}
-	o := fastjson.OpenObject(nil)
-	o.B = appendIntTable(o.Key("correctionOffsets"), lowest)
-	return x.body(o.Close())
+	return x.body(objectWith("correctionOffsets", appendIntTable(nil, lowest)))
 }

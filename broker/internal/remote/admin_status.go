@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
 // consumerStatusSince is the version ordinal (3.0.7) from which clients report their offsets.
@@ -40,13 +39,8 @@ func consumerStatus(ctx context.Context, x *call) (*remoting.Command, error) {
 	if len(answers) == 0 && err != nil {
 		return nil, err
 	}
-	o := fastjson.OpenObject(nil)
-	table := fastjson.OpenObject(o.Key("consumerTable"))
-	for _, id := range slices.Sorted(maps.Keys(answers)) {
-		table.B = append(table.Key(id), answers[id]...)
-	}
-	o.B = table.Close()
-	return x.body(o.Close())
+	table := route.AppendMap(nil, answers, func(text []byte, queues string) []byte { return append(text, queues...) })
+	return x.body(objectWith("consumerTable", table))
 }
 
 // askStatus asks the clients concurrently and returns their offset tables by client id.
@@ -90,8 +84,8 @@ const maxAskedAtOnce = 64
 func readStatus(body []byte) (queues string, err error) {
 	queues = "{}"
 	r := fastjson.NewReader(string(body))
-	r.Object(func(key string) {
-		if key != "messageQueueTable" || r.Null() {
+	r.Member("messageQueueTable", func() {
+		if r.Null() {
 			return
 		}
 		if queues = r.Raw(); !strings.HasPrefix(queues, "{") {

@@ -15,16 +15,10 @@ import (
 // readAssignment decodes the body of a request that asks for an assignment or sets a request mode.
 func readAssignment(body []byte) (a core.AssignmentRequest, mode config.RequestMode, err error) {
 	var name string
-	fields := map[string]*string{
-		"topic": &a.Topic, "consumerGroup": &a.Group, "clientId": &a.Client, "strategyName": &a.Strategy, "messageModel": &a.Model, "mode": &name,
-	}
 	r := fastjson.NewReader(string(body))
-	r.Object(func(key string) {
-		if field := fields[key]; field != nil {
-			*field = r.Text()
-		} else if key == "popShareQueueNum" {
-			mode.Share = r.Int32()
-		}
+	r.Into(fastjson.Members{
+		"topic": &a.Topic, "consumerGroup": &a.Group, "clientId": &a.Client, "strategyName": &a.Strategy, "messageModel": &a.Model, "mode": &name,
+		"popShareQueueNum": &mode.Share,
 	})
 	if mode.Pop = name == "POP"; !mode.Pop && name != "PULL" && name != "" {
 		return a, mode, fmt.Errorf("consume mode %.80q is not supported: want PULL or POP", name)

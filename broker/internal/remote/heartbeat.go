@@ -38,17 +38,11 @@ func readHeartbeat(body []byte) (core.Heartbeat, error) {
 	var h core.Heartbeat
 	r := fastjson.NewReader(string(body))
 	unchanged := false
-	r.Object(func(key string) {
-		switch key {
-		case "clientID":
-			h.ClientID = r.Text()
-		case "producerDataSet":
-			r.Array(func() { h.Producers = append(h.Producers, readProducer(r)) })
-		case "consumerDataSet":
-			r.Array(func() { h.Consumers = append(h.Consumers, readConsumer(r)) })
-		case "withoutSub":
-			unchanged = r.Bool()
-		}
+	r.Into(fastjson.Members{
+		"clientID":        &h.ClientID,
+		"producerDataSet": func() { r.Array(func() { h.Producers = append(h.Producers, readProducer(r)) }) },
+		"consumerDataSet": func() { r.Array(func() { h.Consumers = append(h.Consumers, readConsumer(r)) }) },
+		"withoutSub":      &unchanged,
 	})
 	if err := r.End(); err != nil {
 		return core.Heartbeat{}, err
@@ -69,33 +63,28 @@ func readHeartbeat(body []byte) (core.Heartbeat, error) {
 }
 
 func readProducer(r *fastjson.Reader) (group string) {
-	r.Member("groupName", func() {
-		group = r.Text()
-	})
+	r.Into(fastjson.Members{"groupName": &group})
 	return group
 }
 
 func readConsumer(r *fastjson.Reader) *clients.Consumer {
 	c := &clients.Consumer{Subscriptions: map[string]*clients.Subscription{}}
-	r.Object(func(key string) {
-		switch key {
-		case "groupName":
-			c.Group = r.Clone()
-		case "consumeType":
-			c.Kind = readEnum(r, "CONSUME_ACTIVELY", "CONSUME_PASSIVELY", "CONSUME_POP")
-		case "messageModel":
-			c.Model = readEnum(r, "BROADCASTING", "CLUSTERING")
-		case "consumeFromWhere":
+	r.Into(fastjson.Members{
+		"groupName":    &c.Group,
+		"consumeType":  func() { c.Kind = readEnum(r, "CONSUME_ACTIVELY", "CONSUME_PASSIVELY", "CONSUME_POP") },
+		"messageModel": func() { c.Model = readEnum(r, "BROADCASTING", "CLUSTERING") },
+		"consumeFromWhere": func() {
 			c.From = readEnum(r, "CONSUME_FROM_LAST_OFFSET", "CONSUME_FROM_LAST_OFFSET_AND_FROM_MIN_WHEN_BOOT_FIRST",
 				"CONSUME_FROM_MIN_OFFSET", "CONSUME_FROM_MAX_OFFSET", "CONSUME_FROM_FIRST_OFFSET", "CONSUME_FROM_TIMESTAMP")
-		case "subscriptionDataSet":
+		},
+		"subscriptionDataSet": func() {
 			r.Array(func() {
 				topic, s := readSubscription(r)
 				if len(c.Subscriptions) <= maxSubscriptions {
 					c.Subscriptions[topic] = s
 				}
 			})
-		}
+		},
 	})
 	return c
 }
@@ -111,21 +100,13 @@ func readEnum(r *fastjson.Reader, names ...string) string {
 
 func readSubscription(r *fastjson.Reader) (topic string, s *clients.Subscription) {
 	s = &clients.Subscription{}
-	r.Object(func(key string) {
-		switch key {
-		case "topic":
-			topic = r.Clone()
-		case "subString":
-			s.Expression = r.Clone()
-		case "codeSet":
-			r.Array(func() { s.Filter.Add(r.Int32()) })
-		case "tagsSet":
-			r.Array(func() { s.Filter.Add(message.HashString(r.Text())) })
-		case "subVersion":
-			s.Version = r.Int64()
-		case "expressionType":
-			s.SQL, s.Err = isSQL(r.Text())
-		}
+	r.Into(fastjson.Members{
+		"topic":          &topic,
+		"subString":      &s.Expression,
+		"codeSet":        func() { r.Array(func() { s.Filter.Add(r.Int32()) }) },
+		"tagsSet":        func() { r.Array(func() { s.Filter.Add(message.HashString(r.Text())) }) },
+		"subVersion":     &s.Version,
+		"expressionType": func() { s.SQL, s.Err = isSQL(r.Text()) },
 	})
 	switch {
 	case s.SQL, filter.AllTags(s.Expression):

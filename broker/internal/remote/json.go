@@ -15,11 +15,16 @@ func (x *call) named(q names.Queue) network.Queue {
 	return network.Queue{Topic: q.Topic, BrokerName: x.core.Settings().Name, QueueID: q.ID}
 }
 
+// objectWith returns an object with one member.
+func objectWith(key string, value []byte) []byte {
+	o := fastjson.OpenObject(nil)
+	o.B = append(o.Key(key), value...)
+	return o.Close()
+}
+
 // listIn returns an object whose only member is a list.
 func listIn[T any](key string, list []T, item func([]byte, T) []byte) []byte {
-	o := fastjson.OpenObject(nil)
-	o.B = fastjson.AppendArray(o.Key(key), list, item)
-	return o.Close()
+	return objectWith(key, fastjson.AppendArray(nil, list, item))
 }
 
 // appendIntTable appends a map as an object, sorted by key.

@@ -34,8 +34,7 @@ func queryMessage(ctx context.Context, x *call) (*remoting.Command, error) {
 		return x.req.Refuse(remoting.QueryNotFound, "can not find message, maybe time range not correct"), nil
 	}
 	resp := x.ok(remoting.Int("indexLastUpdateTimestamp", found.IndexTime), remoting.Int("indexLastUpdatePhyoffset", found.IndexOffset))
-	resp.Body = found.Records
-	return resp, nil
+	return resp.With(found.Records), nil
 }
 
 func viewMessage(ctx context.Context, x *call) (*remoting.Command, error) {

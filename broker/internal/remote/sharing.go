@@ -20,15 +20,10 @@ const (
 func readLocks(body []byte) (core.LockRequest, error) {
 	var l core.LockRequest
 	r := fastjson.NewReader(string(body))
-	r.Object(func(key string) {
-		switch key {
-		case "consumerGroup":
-			l.Group = r.Text()
-		case "clientId":
-			l.Client = r.Text()
-		case "mqSet":
-			r.Array(func() { l.Queues = append(l.Queues, route.ReadQueue(r)) })
-		}
+	r.Into(fastjson.Members{
+		"consumerGroup": &l.Group,
+		"clientId":      &l.Client,
+		"mqSet":         func() { r.Array(func() { l.Queues = append(l.Queues, route.ReadQueue(r)) }) },
 	})
 	if err := r.End(); err != nil {
 		return l, err

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
 
@@ -58,23 +59,15 @@ func replicationStatus(_ context.Context, x *call, v *core.View) (*remoting.Comm
 }
 
 func allConsumerOffsets(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	var keys []string
 	tables := map[string]map[int32]int64{}
 	for _, p := range v.ConsumerOffsets() {
 		key := p.Topic + "@" + p.Group
 		if tables[key] == nil {
 			tables[key] = map[int32]int64{}
-			keys = append(keys, key)
 		}
 		tables[key][p.QueueID] = p.Offset
 	}
-	o := fastjson.OpenObject(nil)
-	table := fastjson.OpenObject(o.Key("offsetTable"))
-	for _, key := range keys {
-		table.B = appendIntTable(table.Key(key), tables[key])
-	}
-	o.B = table.Close()
-	return x.body(o.Close())
+	return x.body(objectWith("offsetTable", route.AppendMap(nil, tables, appendIntTable)))
 }
 
 func allDelayOffsets(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {

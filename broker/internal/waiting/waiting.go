@@ -1,4 +1,4 @@
-// Package waiting wakes consumers when a topic or queue gets a message that they want. All kinds of long polling share it.
+// Package waiting wakes consumers when a queue gets a message that they want. All kinds of long polling share it.
 package waiting
 
 import (
@@ -6,11 +6,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
-
-// AnyQueue as a queue id waits for all queues of a topic.
-const AnyQueue = -1
 
 // Wish describes the messages that end a wait.
 type Wish struct {
@@ -19,6 +17,8 @@ type Wish struct {
 	From    int64 // the lowest queue offset
 	Tags    filter.TagCodes
 }
+
+func (w *Wish) queue() names.Queue { return names.Queue{Topic: w.Topic, ID: w.QueueID} }
 
 // A waiter counts once more for each of this many tags.
 const tagsPerWaiter = 64
@@ -31,12 +31,12 @@ type Room struct {
 	count share.Ledger
 
 	mu      sync.Mutex
-	waiters map[string]map[int32]map[*Waiter]struct{}
+	waiters map[names.Queue]map[*Waiter]struct{}
 }
 
 // NewRoom returns a room for a limited number of waiters.
 func NewRoom(limit int64) *Room {
-	return &Room{limit: limit, waiters: map[string]map[int32]map[*Waiter]struct{}{}}
+	return &Room{limit: limit, waiters: map[names.Queue]map[*Waiter]struct{}{}}
 }
 
 // Count returns how much of the limit is taken.
@@ -59,15 +59,11 @@ func (r *Room) Enter(o share.Owner, wish Wish) *Waiter {
 	w := &Waiter{r, o, wish, make(chan struct{}, 1)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	queues := r.waiters[wish.Topic]
-	if queues == nil {
-		queues = map[int32]map[*Waiter]struct{}{}
-		r.waiters[wish.Topic] = queues
+	q := wish.queue()
+	if r.waiters[q] == nil {
+		r.waiters[q] = map[*Waiter]struct{}{}
 	}
-	if queues[wish.QueueID] == nil {
-		queues[wish.QueueID] = map[*Waiter]struct{}{}
-	}
-	queues[wish.QueueID][w] = struct{}{}
+	r.waiters[q][w] = struct{}{}
 	return w
 }
 
@@ -77,13 +73,10 @@ func (w *Waiter) Leave() {
 	r.count.Give(w.owner, w.wish.weight())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	queues := r.waiters[w.wish.Topic]
-	delete(queues[w.wish.QueueID], w)
-	if len(queues[w.wish.QueueID]) == 0 {
-		delete(queues, w.wish.QueueID)
-	}
-	if len(queues) == 0 {
-		delete(r.waiters, w.wish.Topic)
+	q := w.wish.queue()
+	delete(r.waiters[q], w)
+	if len(r.waiters[q]) == 0 {
+		delete(r.waiters, q)
 	}
 }
 
@@ -97,12 +90,8 @@ func (r *Room) Queued(topic []byte, queueID int32, offset, tagsCode int64) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	queues := r.waiters[string(topic)]
-	for _, id := range [...]int32{queueID, AnyQueue} {
-		for w := range queues[id] {
-			if offset < w.wish.From || !w.wish.Tags.Matches(tagsCode) {
-				continue
-			}
+	for w := range r.waiters[names.Queue{Topic: string(topic), ID: queueID}] {
+		if offset >= w.wish.From && w.wish.Tags.Matches(tagsCode) {
 			wait.Signal(w.wake)
 		}
 	}

@@ -63,13 +63,9 @@ func readProgress(r *fastjson.Reader, id int32) Queue {
 		q.FirstUnfinished = r.Int64()
 		return q
 	}
-	r.Object(func(key string) {
-		switch key {
-		case "brokerOffset":
-			q.End = r.Int64()
-		case "consumerOffset":
-			q.FirstUnfinished = r.Int64()
-		}
+	r.Into(fastjson.Members{
+		"brokerOffset":   &q.End,
+		"consumerOffset": &q.FirstUnfinished,
 	})
 	return q
 }

@@ -1,6 +1,9 @@
 package fastjson
 
-import "strconv"
+import (
+	"iter"
+	"strconv"
+)
 
 // Object appends the members of one object and sets the commas. Begin it with [OpenObject]. B is the text so far; after
 // Key, the caller appends the member's value to it.
@@ -48,4 +51,13 @@ func AppendArray[T any](b []byte, items []T, element func(b []byte, item T) []by
 		b = element(b, item)
 	}
 	return append(b, ']')
+}
+
+// AppendObject appends an object with one member per pair.
+func AppendObject[T any](b []byte, pairs iter.Seq2[string, T], value func(b []byte, v T) []byte) []byte {
+	o := OpenObject(b)
+	for name, v := range pairs {
+		o.B = value(o.Key(name), v)
+	}
+	return o.Close()
 }

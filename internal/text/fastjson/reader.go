@@ -156,6 +156,29 @@ func (r *Reader) Member(name string, read func()) {
 	})
 }
 
+// Members holds where the members of an object go, by name. Each place is a *string, which receives a copy, an *int32, an *int64,
+// a *bool, or a func() that reads the value itself.
+type Members map[string]any
+
+// Into is [Reader.Object] with a table. It skips the members that the table lacks.
+func (r *Reader) Into(places Members) {
+	r.Object(func(key string) {
+		switch place := places[key].(type) {
+		case nil:
+		case *string:
+			*place = r.Clone()
+		case *int32:
+			*place = r.Int32()
+		case *int64:
+			*place = r.Int64()
+		case *bool:
+			*place = r.Bool()
+		default:
+			place.(func())()
+		}
+	})
+}
+
 // Array reads an array and calls element before each of its values, like [Reader.Object].
 func (r *Reader) Array(element func()) {
 	if r.Null() {

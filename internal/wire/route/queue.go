@@ -66,15 +66,10 @@ func QueueKey(o *fastjson.Object, q network.Queue) []byte {
 
 // ReadQueue reads the form of [AppendQueue].
 func ReadQueue(r *fastjson.Reader) (q network.Queue) {
-	r.Object(func(key string) {
-		switch key {
-		case "topic":
-			q.Topic = r.Clone()
-		case "brokerName":
-			q.BrokerName = r.Clone()
-		case "queueId":
-			q.QueueID = r.Int32()
-		}
+	r.Into(fastjson.Members{
+		"topic":      &q.Topic,
+		"brokerName": &q.BrokerName,
+		"queueId":    &q.QueueID,
 	})
 	return q
 }

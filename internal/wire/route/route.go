@@ -39,19 +39,13 @@ func (q QueueData) appendJSON(b []byte, f Form) []byte {
 }
 
 func readQueueData(r *fastjson.Reader) (q QueueData) {
-	r.Object(func(key string) {
-		switch key {
-		case "brokerName":
-			q.BrokerName = r.Clone()
-		case "readQueueNums":
-			q.ReadQueueNums = r.Int32()
-		case "writeQueueNums":
-			q.WriteQueueNums = r.Int32()
-		case "perm":
-			q.Perm = r.Int32()
-		case "topicSysFlag", "topicSynFlag":
-			q.SysFlag = r.Int32()
-		}
+	r.Into(fastjson.Members{
+		"brokerName":     &q.BrokerName,
+		"readQueueNums":  &q.ReadQueueNums,
+		"writeQueueNums": &q.WriteQueueNums,
+		"perm":           &q.Perm,
+		"topicSysFlag":   &q.SysFlag,
+		"topicSynFlag":   &q.SysFlag,
 	})
 	return q
 }
@@ -121,21 +115,16 @@ func (d *BrokerData) appendJSON(b []byte, f Form) []byte {
 }
 
 func readBrokerData(r *fastjson.Reader) (d BrokerData) {
-	r.Object(func(key string) {
-		switch key {
-		case "cluster":
-			d.Cluster = r.Clone()
-		case "brokerName":
-			d.BrokerName = r.Clone()
-		case "brokerAddrs":
-			d.Addrs = readAddrs(r)
-		case "enableActingMaster":
+	r.Into(fastjson.Members{
+		"cluster":     &d.Cluster,
+		"brokerName":  &d.BrokerName,
+		"brokerAddrs": func() { d.Addrs = readAddrs(r) },
+		"enableActingMaster": func() {
 			if !r.Null() {
 				d.ActingMaster = new(r.Bool())
 			}
-		case "zoneName":
-			d.Zone = r.Clone()
-		}
+		},
+		"zoneName": &d.Zone,
 	})
 	return d
 }
@@ -164,18 +153,14 @@ func (t *Topic) AppendJSON(b []byte, f Form) []byte {
 // ParseTopic reads a route. An error matches fastjson.ErrSyntax.
 func ParseTopic(b []byte) (*Topic, error) {
 	r, t := fastjson.NewReader(string(b)), &Topic{}
-	r.Object(func(key string) {
-		switch key {
-		case "orderTopicConf":
-			t.OrderConf = r.Clone()
-		case "queueDatas":
-			r.Array(func() { t.Queues = append(t.Queues, readQueueData(r)) })
-		case "brokerDatas":
-			r.Array(func() { t.Brokers = append(t.Brokers, readBrokerData(r)) })
-		case "filterServerTable":
+	r.Into(fastjson.Members{
+		"orderTopicConf": &t.OrderConf,
+		"queueDatas":     func() { r.Array(func() { t.Queues = append(t.Queues, readQueueData(r)) }) },
+		"brokerDatas":    func() { r.Array(func() { t.Brokers = append(t.Brokers, readBrokerData(r)) }) },
+		"filterServerTable": func() {
 			t.FilterServers = map[string][]string{}
 			r.Object(func(addr string) { t.FilterServers[strings.Clone(addr)] = readTexts(r) })
-		}
+		},
 	})
 	if err := r.End(); err != nil {
 		return nil, err
@@ -200,13 +185,9 @@ func (c *Cluster) AppendJSON(b []byte, f Form) []byte {
 // ParseCluster reads a cluster. An error matches fastjson.ErrSyntax.
 func ParseCluster(b []byte) (*Cluster, error) {
 	r, c := fastjson.NewReader(string(b)), &Cluster{Brokers: map[string]BrokerData{}, Clusters: map[string][]string{}}
-	r.Object(func(key string) {
-		switch key {
-		case "brokerAddrTable":
-			r.Object(func(name string) { c.Brokers[strings.Clone(name)] = readBrokerData(r) })
-		case "clusterAddrTable":
-			r.Object(func(name string) { c.Clusters[strings.Clone(name)] = readTexts(r) })
-		}
+	r.Into(fastjson.Members{
+		"brokerAddrTable":  func() { r.Object(func(name string) { c.Brokers[strings.Clone(name)] = readBrokerData(r) }) },
+		"clusterAddrTable": func() { r.Object(func(name string) { c.Clusters[strings.Clone(name)] = readTexts(r) }) },
 	})
 	if err := r.End(); err != nil {
 		return nil, err

@@ -31,15 +31,11 @@ func (v DataVersion) AppendJSON(b []byte, misspelt bool) []byte {
 }
 
 func readDataVersion(r *fastjson.Reader) (v DataVersion) {
-	r.Object(func(key string) {
-		switch key {
-		case "counter":
-			v.Counter = r.Int64()
-		case "stateVersion":
-			v.StateVersion = r.Int64()
-		case "timestamp", "timestatmp":
-			v.Timestamp = r.Int64()
-		}
+	r.Into(fastjson.Members{
+		"counter":      &v.Counter,
+		"stateVersion": &v.StateVersion,
+		"timestamp":    &v.Timestamp,
+		"timestatmp":   &v.Timestamp,
 	})
 	return v
 }
