@@ -91,12 +91,20 @@ func (s *Store) AdoptKept(ctx context.Context, list *kept.List, boundary int64) 
 		if start > boundary || leadsGroup {
 			return errors.New("the store has gone on with its own list meanwhile")
 		}
-		lacked := s.lacksKept()
-		if err := s.retention.Adopt(ctx, list); err != nil || !lacked {
-			return err
+		if start <= s.kept.List().Boundary {
+			return s.retention.Adopt(ctx, list)
 		}
-		return s.removals.Reload() // the floor of a topic that was deleted long ago may lie in the new files
+		return s.adoptUnseen(ctx, list)
 	})
+}
+
+// adoptUnseen takes a list that may name records which the store has never had. The index of timers has passed over them, and
+// the floor of a topic that was deleted long ago may lie among them.
+func (s *Store) adoptUnseen(ctx context.Context, list *kept.List) error {
+	if err := safefile.Remove(s.fsys, layout.TimerCache); err != nil { // first, so that no crash leaves it beside the new list
+		return err
+	}
+	return errors.Join(s.retention.Adopt(ctx, list), s.timers.Restore(), s.removals.Reload())
 }
 
 // RepairKept replaces the store's twin of an offered file.

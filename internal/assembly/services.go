@@ -41,7 +41,7 @@ func (s *opener) createServices() error {
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{
 		FS: s.fsys, Batches: s.batches, Hold: s.Mode().Holds(), Refusal: s.CheckWritable, Copies: s.isFollower,
-		AwaitDeletion: s.retention.Size.AwaitDeletion, Sync: s.SyncLog, LacksKept: s.lacksKept,
+		AwaitDeletion: s.retention.Size.AwaitDeletion, Sync: s.SyncLog,
 		LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
 	if s.tx == nil {

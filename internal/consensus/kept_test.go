@@ -178,6 +178,24 @@ func TestANewMemberFetchesTheKeptFilesAndLeads(t *testing.T) {
 	requireArrival()
 }
 
+// A new member reopens its store while it copies the compacted topics. That saves an index of the timers that its log has.
+func TestANewMemberReadsTheKeptTimersThatArriveAfterItsLog(t *testing.T) {
+	g := steady(newTimedGroup(t)).startAll()
+	g.change(compacting("Keyed"))
+	g.putKeys("Keyed", "a=1")
+	g.set("kept", 100*hour)
+	g.bury()
+	g.pass()
+	g.set("in the log", 100*hour)
+	g.requireSameKept(0, 1, 2)
+	g.cutRaftLog()
+	g.wipe(2)
+	g.awaitVoters(2)
+	g.requireSameKept(2)
+	g.transfer(2)
+	g.requireDelivered()
+}
+
 func TestTheLeaderMayDieAtEachStepOfAPass(t *testing.T) {
 	longtest.Only(t)
 	for name, passAndKill := range map[string]func(g *timedGroup){

@@ -157,7 +157,8 @@ func (s *Service) BeginPass(ctx context.Context, d service.Deletion) (end func()
 	s.fence.Store(d.Before)
 	s.passing.Store(true)
 	acksBefore := d.Before
-	if start, _ := s.Store.Reader().Bounds(); d.Tight { // the reserve must go to the jobs that free a segment
+	if d.Tight { // the reserve must go to the jobs that free a segment
+		start, _ := s.Store.Reader().Bounds()
 		acksBefore = min(acksBefore, start+s.Store.Reader().SegmentSize())
 	}
 	s.Complain(s.Turn.Do(ctx, func() (err error) {

@@ -76,7 +76,7 @@ func (s *Service) export(ctx context.Context) error {
 		}
 		mark.timer, mark.doneList = s.index.Position()
 		mark.period, mark.set = s.store.Now()/exportLasts, true
-		if mark != s.exported && !s.partial && !s.needsForeignFiles() {
+		if mark != s.exported && !s.needsForeignFiles() {
 			// Timers without a done list wait again if damage takes the deletion of their topic, so the old cache stays.
 			state, cached = s.state(ctx), len(s.dropped) == 0
 			if cached {

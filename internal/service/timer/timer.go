@@ -36,8 +36,6 @@ type Options struct {
 	AwaitDeletion func(context.Context)
 	// Copies reports whether the store has received records of another log.
 	Copies func() bool
-	// LacksKept reports whether the store has yet to fetch kept files.
-	LacksKept func() bool
 	// Sync makes the log durable.
 	Sync   func() error
 	Logger *slog.Logger
@@ -56,7 +54,6 @@ type Service struct {
 	// turn guards the fields below.
 	turn     service.Turn
 	index    *timerindex.Index // nil until it is needed
-	partial  bool              // it was read while kept files were lacking, so it has passed over their timers
 	source   *reader.Source
 	pass     pass
 	written  int64               // physical offset after the last pass
@@ -93,11 +90,6 @@ func (s *Service) update(ctx context.Context, f func() error) error {
 
 // catchUp reads the dispatched records into the index.
 func (s *Service) catchUp(ctx context.Context) error {
-	lacksKept := s.opts.LacksKept()
-	if s.partial && !lacksKept {
-		s.index, s.pruned = nil, nil
-	}
-	s.partial = lacksKept
 	if s.index == nil || s.followsMaster() { // a copy receives its master's checkpoint
 		if err := s.readForeign(); err != nil {
 			return err

@@ -149,6 +149,9 @@ func (c *cluster) form() {
 	c.listed.Store(&[]*member{c.newMember(first), c.newMember(first), c.newMember(first)})
 	if c.retention {
 		c.writeAgedStore(c.members()[0].dir)
+		if c.old != "" {
+			c.stateFormatOfLastRelease(c.members()[0].dir)
+		}
 	}
 	for _, m := range c.members() {
 		c.start(m)

@@ -3,11 +3,14 @@
 package faults_test
 
 import (
+	"os"
 	"path/filepath"
+	"regexp"
 	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -51,6 +54,15 @@ func (c *cluster) writeAgedStore(dir string) {
 }
 
 const agedTimers = 20
+
+// stateFormatOfLastRelease lets the last release open the aged store, which has nothing that is newer.
+func (c *cluster) stateFormatOfLastRelease(dir string) {
+	name := filepath.Join(dir, layout.Marker)
+	text, err := os.ReadFile(name)
+	c.must(err)
+	text = regexp.MustCompile(`"formatVersion": ?\d+`).ReplaceAll(text, []byte(`"formatVersion":8`))
+	c.must(os.WriteFile(name, text, 0o600))
+}
 
 // checkAgedTimers demands that a stopped member still has the timers whose segments retention has deleted.
 func (l *load) checkAgedTimers(m *member) {
