@@ -94,7 +94,7 @@ that file.`,
 	if err != nil && a.Verb == nil { // cobra has refused the command line
 		err = fmt.Errorf("%s\nusage: %s; see %q", strings.Join(strings.Fields(err.Error()), " "), verb.UseLine(), verb.CommandPath()+" --help")
 	}
-	if err = cli.JoinOnce(err, a.Out.Flush()); err != nil {
+	if err = a.Finish(err); err != nil {
 		a.Trouble(err)
 	}
 	flags.WarnOfSkipped(a)

@@ -30,10 +30,11 @@ type App struct {
 	Tiered      string         // the value of --tiered
 	Verb        *cobra.Command // the running command
 
-	status  int // the highest exit status so far
-	shown   map[finding.Finding]bool
-	notUTF8 sync.Once      // guards the remark about bytes that JSON cannot hold
-	outlets []*outputQueue // the streams of a server
+	status    int   // the highest exit status so far
+	unprinted error // the first error of Table.Add
+	shown     map[finding.Finding]bool
+	notUTF8   sync.Once      // guards the remark about bytes that JSON cannot hold
+	outlets   []*outputQueue // the streams of a server
 }
 
 // New returns the console for two streams.
@@ -47,6 +48,9 @@ func (a *App) Status() int { return a.status }
 
 // Raise makes the exit status at least status.
 func (a *App) Raise(status int) { a.status = max(a.status, status) }
+
+// Finish flushes the output of a verb that has returned err, and adds what has failed to print.
+func (a *App) Finish(err error) error { return JoinOnce(JoinOnce(err, a.unprinted), a.Out.Flush()) }
 
 // JoinOnce adds next to err unless err has it already. A buffered writer repeats its first error.
 func JoinOnce(err, next error) error {

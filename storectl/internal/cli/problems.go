@@ -78,6 +78,13 @@ func (a *App) Remark(text string) {
 	fmt.Fprintln(a.Err, "storectl:", a.paintLead(a.ErrTerminal, Printable(text)))
 }
 
+// RemarkCount prints a hint about n things, unless there are none. n is the first argument of format.
+func (a *App) RemarkCount(n int64, format string, more ...any) {
+	if n > 0 {
+		a.Remark(fmt.Sprintf(format, append([]any{n}, more...)...))
+	}
+}
+
 // Remarks prints several hints.
 func (a *App) Remarks(texts []string) {
 	for _, text := range texts {
@@ -108,11 +115,7 @@ func (a *App) Complain(err error) {
 		p.Text = "disk full: " + strings.TrimPrefix(p.Text, "disk full: ") +
 			"\nfree some space on that disk; if a store fills it, storectl expire deletes its oldest messages"
 	}
-	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
-		p.File, p.Offset = c.File, c.Offset
-	} else if c, ok := errors.AsType[*remedy.ContradictionError](err); ok {
-		p.File, p.Offset = c.File, c.Offset
-	}
+	p.File, p.Offset, _ = PlaceOf(err)
 	if a.JSON {
 		a.RemarkJSON(struct {
 			Error problem `json:"error"`
@@ -122,4 +125,15 @@ func (a *App) Complain(err error) {
 	for line := range strings.SplitSeq(p.Text, "\n") {
 		fmt.Fprintln(a.Err, a.paint(a.ErrTerminal, finding.Error, "storectl:"), Printable(line))
 	}
+}
+
+// PlaceOf returns the place in a store that an error finds damaged, or in contradiction to an option.
+func PlaceOf(err error) (file string, offset int64, ok bool) {
+	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
+		return c.File, c.Offset, true
+	}
+	if c, ok := errors.AsType[*remedy.ContradictionError](err); ok {
+		return c.File, c.Offset, true
+	}
+	return "", 0, false
 }

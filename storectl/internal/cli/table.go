@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -55,6 +56,11 @@ func (t *Table) Row(v any, cells ...any) error {
 		}
 	}
 	return t.print(cells)
+}
+
+// Add is [Table.Row] for a list that is already in memory, where stopping early gains nothing. [App.Finish] returns its error.
+func (t *Table) Add(v any, cells ...any) {
+	t.app.unprinted = cmp.Or(t.app.unprinted, t.Row(v, cells...))
 }
 
 func (t *Table) print(cells []any) error {

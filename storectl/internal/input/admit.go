@@ -75,7 +75,7 @@ func Admit(a *cli.App, path string, need Need, logDirs []string) error {
 		return fmt.Errorf("%s lies inside the store %s: name a new directory outside it", path, in.places[0])
 	case need == Create, in.kind == otherFolder && need == Serve:
 		return nil
-	case need == Put && exists(filepath.Join(path, layout.Restore)):
+	case need == Put && Exists(filepath.Join(path, layout.Restore)):
 		return fmt.Errorf("%s: %w", path, derive.ErrRestoreUnfinished)
 	case need == Put && (in.kind == store || in.kind == otherFolder):
 		return refuseOtherFiles(a.Verb.Context(), path, logDirs)
@@ -83,7 +83,7 @@ func Admit(a *cli.App, path string, need Need, logDirs []string) error {
 		return requireContent(a.Verb.Context(), path, logDirs)
 	case in.kind == store, in.kind == absent && makesStore:
 		return nil
-	case in.kind == absent && need != Open && !exists(path): // the verb reports that, after the mistakes in its flags
+	case in.kind == absent && need != Open && !Exists(path): // the verb reports that, after the mistakes in its flags
 		return nil
 	}
 	return in.refusal(path)
@@ -96,14 +96,15 @@ func (in recognised) isStoreWith(path string, need Need, logDirs []string) bool 
 	case len(logDirs) == 0:
 		return false
 	case in.kind == absent:
-		return exists(path)
+		return Exists(path)
 	case need == Read:
 		return in.kind == otherFolder || in.kind == segmentFolder
 	}
-	return in.kind == segmentFolder && in.places[0] != path && slices.ContainsFunc(logDirs, func(log string) bool { return isSame(log, in.places[0]) })
+	return in.kind == segmentFolder && in.places[0] != path && slices.ContainsFunc(logDirs, func(log string) bool { return IsSame(log, in.places[0]) })
 }
 
-func isSame(one, other string) bool {
+// IsSame reports whether two paths exist and name the same file or folder.
+func IsSame(one, other string) bool {
 	a, err := os.Stat(one)
 	b, failure := os.Stat(other)
 	return err == nil && failure == nil && os.SameFile(a, b)
@@ -151,24 +152,27 @@ func requireContent(ctx context.Context, dir string, logDirs []string) error {
 		return err
 	}
 	defer func() { _ = fsys.(io.Closer).Close() }() // only read
-	id, err := derive.Identify(fsys)
-	if errors.Is(err, mappedfile.ErrCorrupt) {
-		return nil // opening the store reports the damage
-	}
-	if err != nil || !id.Empty || errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) || hasLostLog(ctx, fsys) {
+	if empty, err := isEmpty(ctx, fsys); !empty || errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) {
 		return err
 	}
 	return fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir)
 }
 
-// hasLostLog reports whether opening refuses a store for its missing log, and names the ways on.
-func hasLostLog(ctx context.Context, fsys mappedfile.FS) bool {
+// isEmpty reports whether a store has neither a log nor a queue, and opening would report neither damage nor a missing log.
+func isEmpty(ctx context.Context, fsys mappedfile.FS) (bool, error) {
+	id, err := derive.Identify(fsys)
+	if errors.Is(err, mappedfile.ErrCorrupt) {
+		return false, nil
+	}
+	if err != nil || !id.Empty {
+		return false, err
+	}
 	d, err := read.Open(readfs.Of(fsys))
 	if err != nil {
-		return false
+		return true, nil
 	}
 	_, missing := d.MissingLog(ctx)
-	return missing
+	return !missing, nil
 }
 
 // EmptyStoreNames returns the names that a store without messages may have in its root.
@@ -187,11 +191,7 @@ func refuseOtherFiles(ctx context.Context, dir string, logDirs []string) error {
 		return err
 	}
 	defer func() { _ = fsys.(io.Closer).Close() }() // only read
-	id, err := derive.Identify(fsys)
-	if errors.Is(err, mappedfile.ErrCorrupt) {
-		return nil // opening the store reports the damage
-	}
-	if err != nil || !id.Empty || hasLostLog(ctx, fsys) {
+	if empty, err := isEmpty(ctx, fsys); !empty {
 		return err
 	}
 	i := slices.IndexFunc(entries, func(e fs.DirEntry) bool {

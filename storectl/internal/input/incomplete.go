@@ -14,8 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
-func ignore(finding.Finding) {}
-
 // ReportIncomplete reports the parts that the log lacks after a physical offset, for a verb that does not walk all of it.
 // A walk reports the same findings. It reads the last segment only if that is full or short, as it is after an interrupted copy.
 func ReportIncomplete(a *cli.App, d *read.Dir, from int64) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -33,7 +34,7 @@ func findMovedLog(ctx context.Context, dir string) []string {
 	for _, old := range slices.Concat(marker.Log.Dirs, marker.Log.ReadOnly) {
 		relative, err := filepath.Rel(marker.Log.Store, resolved(old))
 		log := filepath.Join(here, relative)
-		if err != nil || !exists(log) || isSame(log, old) {
+		if err != nil || !Exists(log) || IsSame(log, old) {
 			return nil
 		}
 		logs = append(logs, log)
@@ -63,7 +64,7 @@ func fitsQueues(ctx context.Context, dir string, logs []string) bool {
 		return false
 	}
 	fitting := 0
-	for r, err := range d.WithoutKept().Log(ctx, read.LogRange{}, ignore) {
+	for r, err := range d.WithoutKept().Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err != nil || fitting == enough {
 			break
 		}

@@ -118,7 +118,7 @@ func isSurelyStore(dir string) bool {
 		case layout.Checkpoint, layout.Abort:
 			return !e.IsDir()
 		case layout.Raft:
-			return exists(filepath.Join(dir, filepath.FromSlash(layout.MemberIdentity)))
+			return Exists(filepath.Join(dir, filepath.FromSlash(layout.MemberIdentity)))
 		}
 		return e.IsDir() && strings.HasPrefix(e.Name(), layout.DLedgerPrefix)
 	})
@@ -143,7 +143,8 @@ func isRestOfStore(dir string, e fs.DirEntry) bool {
 	})
 }
 
-func exists(name string) bool {
+// Exists reports whether a path names anything, even a broken link.
+func Exists(name string) bool {
 	_, err := os.Lstat(name)
 	return err == nil
 }

@@ -18,14 +18,7 @@ import (
 
 // Outcome is what recover prints as JSON.
 type Outcome struct {
-	Open                string               `json:"open"` // "ok" or "refuse"
-	Unclean             bool                 `json:"unclean"`
-	Start               int64                `json:"start"`  // where the check of the log began
-	Reason              string               `json:"reason"` // why it began there
-	LogStart            int64                `json:"logStart"`
-	LogEnd              int64                `json:"logEnd"`
-	TruncatedAt         *int64               `json:"truncatedAt"` // null: nothing was cut
-	CutBytes            int64                `json:"cutBytes"`
+	Verdict
 	Believed            int64                `json:"believed"` // bytes at the start of the log that were not read
 	Replayed            int64                `json:"replayed"` // records
 	Queues              map[string]*QueueRow `json:"queues"`

@@ -9,22 +9,15 @@ import (
 
 // Plan is what plan prints as JSON.
 type Plan struct {
-	Open        string       `json:"open"` // "ok" or "refuse"
-	Unclean     bool         `json:"unclean"`
-	Start       int64        `json:"start"`  // where the check of the log begins
-	Reason      string       `json:"reason"` // why it begins there
-	LogStart    int64        `json:"logStart"`
-	LogEnd      int64        `json:"logEnd"`
-	TruncatedAt *int64       `json:"truncatedAt"` // null: nothing is cut
-	CutBytes    int64        `json:"cutBytes"`
-	CutRecords  int64        `json:"cutRecords"`
-	Records     int64        `json:"records"`  // checked
-	Believed    int64        `json:"believed"` // bytes at the start of the log that opening does not read
-	Changes     []ChangeRow  `json:"changes"`
-	Lost        []LostRow    `json:"lost,omitempty"`
-	Warnings    []WarningRow `json:"warnings"`
-	EstimateMs  int64        `json:"estimateMs"` // how long opening takes
-	Error       *WarningRow  `json:"error"`
+	Verdict
+	CutRecords int64        `json:"cutRecords"`
+	Records    int64        `json:"records"`  // checked
+	Believed   int64        `json:"believed"` // bytes at the start of the log that opening does not read
+	Changes    []ChangeRow  `json:"changes"`
+	Lost       []LostRow    `json:"lost,omitempty"`
+	Warnings   []WarningRow `json:"warnings"`
+	EstimateMs int64        `json:"estimateMs"` // how long opening takes
+	Error      *WarningRow  `json:"error"`
 
 	lackedUnits bool
 }

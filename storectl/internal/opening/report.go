@@ -16,6 +16,18 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
+// Verdict says whether a store opens, and with which part of its log. A [Plan] and an [Outcome] begin with it.
+type Verdict struct {
+	Open        string `json:"open"` // "ok" or "refuse"
+	Unclean     bool   `json:"unclean"`
+	Start       int64  `json:"start"`  // where the check of the log begins
+	Reason      string `json:"reason"` // why it begins there
+	LogStart    int64  `json:"logStart"`
+	LogEnd      int64  `json:"logEnd"`
+	TruncatedAt *int64 `json:"truncatedAt"` // null: nothing is cut
+	CutBytes    int64  `json:"cutBytes"`
+}
+
 // LostRow is an inclusive range of queue offsets whose messages are lost.
 type LostRow struct {
 	Topic        string `json:"topic"`
@@ -50,11 +62,9 @@ func Refusal(a *cli.App, err error) *WarningRow {
 		return &WarningRow{Kind: r.Kind, File: r.File, Offset: r.Offset, Text: a.ErrorText(r)}
 	}
 	row := &WarningRow{Kind: "contradiction", Text: a.ErrorText(err)}
+	row.File, row.Offset, _ = cli.PlaceOf(err)
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
-		row.File, row.Offset = c.File, c.Offset
 		row.Text += adviceForFile(a, c)
-	} else if c, ok := errors.AsType[*remedy.ContradictionError](err); ok {
-		row.File, row.Offset = c.File, c.Offset
 	}
 	return row
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -12,11 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 )
-
-// AddColumnFlag adds --column, which the verb's printer reads.
-func AddColumnFlag(cmd *cobra.Command) {
-	cmd.Flags().StringArray("column", nil, "also print these fields or expressions of --where, such as body.amount,body.user.name; may be given more than once")
-}
 
 // chooseColumns compiles --column, if the verb has it.
 func (p *Printer) chooseColumns(d *flags.Decoding) (err error) {

@@ -20,6 +20,13 @@ func AddFormatFlag(cmd *cobra.Command, format *string) {
 	cmd.Flags().StringVar(format, "format", "table", "table, json (as --json), csv (for a spreadsheet) or body (the decoded bodies alone)")
 }
 
+// AddPrintFlags adds --body, --format and --column. The verb's printer reads the last one itself.
+func AddPrintFlags(cmd *cobra.Command, body, format *string) {
+	AddBodyFlag(cmd, body)
+	AddFormatFlag(cmd, format)
+	cmd.Flags().StringArray("column", nil, "also print these fields or expressions of --where, such as body.amount,body.user.name; may be given more than once")
+}
+
 // ListsMessages reports whether a format shows what producers sent, instead of the records that hold it.
 func ListsMessages(format string) bool { return format == "csv" || format == "body" }
 
@@ -106,15 +113,11 @@ func (p *Printer) printCSV(r *read.LogRecord, batch read.Batch) error {
 
 // Warn reports what could not be printed as asked.
 func (p *Printer) Warn() {
-	for _, warning := range p.Columns.Warnings() {
-		p.app.Remark(warning)
-	}
+	p.app.Remarks(p.Columns.Warnings())
 	if err := p.Undecoded(); err != nil {
 		p.app.Missing(err)
 	}
-	if p.NotUTF8 > 0 {
-		p.app.Remark(fmt.Sprintf("bodies that are not UTF-8 and are printed as bytes: %d; if they are text, name their character set with --charset", p.NotUTF8))
-	}
+	p.app.RemarkCount(p.NotUTF8, "bodies that are not UTF-8 and are printed as bytes: %d; if they are text, name their character set with --charset")
 	if p.sheet != nil && p.sheet.Cut > 0 {
 		p.app.Remark(fmt.Sprintf("cells that are too long for a spreadsheet and end with %q: %d (--format body and --json cut nothing)", listing.CutMark, p.sheet.Cut))
 	}

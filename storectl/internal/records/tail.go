@@ -67,7 +67,7 @@ type lastMatches struct {
 
 // findLast reads one segment after another, from the last.
 func (s *Selection) findLast(ctx context.Context, d *read.Dir, n int64) (lastMatches, error) {
-	segs, _, err := d.Segments(func(finding.Finding) {})
+	segs, _, err := d.Segments(finding.Ignore)
 	if err != nil || n <= 0 {
 		return lastMatches{from: -1}, err
 	}
@@ -81,7 +81,7 @@ func (s *Selection) findLast(ctx context.Context, d *read.Dir, n int64) (lastMat
 		if i == 0 {
 			limits.From = 0 // with the kept records
 		}
-		for r, err := range d.Log(ctx, limits, func(finding.Finding) {}) {
+		for r, err := range d.Log(ctx, limits, finding.Ignore) {
 			if err != nil {
 				return lastMatches{}, err
 			}

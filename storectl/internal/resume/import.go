@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 )
 
 var errNotNew = errors.New("the directory is not empty: import creates a new store")
@@ -41,7 +42,7 @@ type Import struct {
 func OpenImport(dir string, o *rocketstore.Options) (t *Import, err error) {
 	t = &Import{dir: dir}
 	work := filepath.Join(dir, layout.Import)
-	if !exists(work) {
+	if !input.Exists(work) {
 		if names, err := volume.List(os.ReadDir, dir); err == nil && len(names) > 0 {
 			return nil, t.NotEmpty()
 		}
@@ -93,7 +94,7 @@ func (t *Import) takeBack() error {
 		return err
 	}
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == layout.Import || t.holdsLog(e.Name()) })
-	if len(entries) > 0 && !exists(t.File(movingFile)) {
+	if len(entries) > 0 && !input.Exists(t.File(movingFile)) {
 		return t.NotEmpty()
 	}
 	if err := moveEntries(entries, t.dir, t.Result()); err != nil {
@@ -157,7 +158,7 @@ func (t *Import) recordFinalPlace(fsys mappedfile.FS) error {
 // moveEntries moves entries of one folder to another. It replaces nothing, and the caller syncs both folders.
 func moveEntries(entries []fs.DirEntry, from, to string) error {
 	for _, e := range entries {
-		if exists(filepath.Join(to, e.Name())) {
+		if input.Exists(filepath.Join(to, e.Name())) {
 			return fmt.Errorf("both %s and %s hold %s: %w", from, to, e.Name(), errNotNew)
 		}
 	}

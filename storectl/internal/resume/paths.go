@@ -1,7 +1,6 @@
 package resume
 
 import (
-	"os"
 	"path/filepath"
 )
 
@@ -18,9 +17,4 @@ func absolutePath(name string) string {
 		return abs
 	}
 	return name
-}
-
-func exists(file string) bool {
-	_, err := os.Lstat(file)
-	return err == nil
 }

@@ -63,6 +63,6 @@ func PrintIdentity(a *cli.App, id *identify.Identity, moreSettings ...string) {
 		if q.Deleted {
 			state = "deleted"
 		}
-		_ = t.Row(nil, q.Topic, q.QueueID, q.Records, q.Units, q.Min, q.Max, state) // Flush reports write errors
+		t.Add(nil, q.Topic, q.QueueID, q.Records, q.Units, q.Min, q.Max, state)
 	}
 }

@@ -99,7 +99,7 @@ func beginsInLog(ctx context.Context, d *read.Dir, from, since int64) bool {
 	if from <= 0 && since <= 0 {
 		return false
 	}
-	for r, err := range d.WithoutKept().Log(ctx, read.LogRange{}, func(finding.Finding) {}) {
+	for r, err := range d.WithoutKept().Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err != nil || r.Damaged != "" {
 			return false
 		}

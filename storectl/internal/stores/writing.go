@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/consensus"
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
-	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -119,12 +118,7 @@ func IsRefusal(err error) bool {
 	if _, refused := errors.AsType[*recovery.RefusedError](err); refused {
 		return true
 	}
-	badContent := errors.Is(err, mappedfile.ErrCorrupt) || isContradiction(err)
+	_, _, hasPlace := cli.PlaceOf(err)
+	badContent := hasPlace || errors.Is(err, mappedfile.ErrCorrupt)
 	return badContent && !errors.Is(err, fs.ErrPermission)
-}
-
-// isContradiction reports whether an option contradicts a file of the store.
-func isContradiction(err error) bool {
-	_, ok := errors.AsType[*remedy.ContradictionError](err)
-	return ok
 }

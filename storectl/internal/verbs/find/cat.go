@@ -65,9 +65,7 @@ broker may be running on the store, standard error shows when the store was read
 	r.AddTo(cmd)
 	s.AddTo(cmd)
 	cmd.Flags().BoolVar(&count, "count", false, "print only the number of matches")
-	records.AddBodyFlag(cmd, &body)
-	records.AddColumnFlag(cmd)
-	records.AddFormatFlag(cmd, &format)
+	records.AddPrintFlags(cmd, &body, &format)
 	return cmd
 }
 

@@ -80,9 +80,7 @@ The exit status is 1 if no record matches, or none for one of several keys, ids 
 	f.Var((*flags.Time)(&g.time), "time", "store time: "+where.TimeForms)
 	f.Int64Var(&limit, "limit", 0, "stop after this many records (0: one with --time, otherwise all)")
 	f.Int64Var(&g.maxScan, "scan", defaultScan, "bytes at the end of the log to search if the index has no match (0: all)")
-	records.AddBodyFlag(cmd, &body)
-	records.AddColumnFlag(cmd)
-	records.AddFormatFlag(cmd, &format)
+	records.AddPrintFlags(cmd, &body, &format)
 	g.AddTo(cmd)
 	return cmd
 }

@@ -67,9 +67,7 @@ func pendingVerb(a *cli.App) *cobra.Command {
 	cmd.Flag("cursor").Hidden = true
 	flags.AddSeveral(cmd, &groups, "group", "only messages of this consumer group, or transactions of this producer group")
 	flags.AddSeveral(cmd, &kinds, "kind", "only this kind: "+strings.Join(append(pending.Kinds(), pending.Retrying), ", "))
-	records.AddBodyFlag(cmd, &body)
-	records.AddColumnFlag(cmd)
-	records.AddFormatFlag(cmd, &format)
+	records.AddPrintFlags(cmd, &body, &format)
 	return cmd
 }
 

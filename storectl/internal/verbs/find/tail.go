@@ -46,8 +46,6 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 	f := cmd.Flags()
 	f.BoolVarP(&follow, "follow", "f", false, "keep printing new records")
 	f.IntVarP(&last, "number", "n", 10, "number of matching records to start with")
-	records.AddBodyFlag(cmd, &body)
-	records.AddColumnFlag(cmd)
-	records.AddFormatFlag(cmd, &format)
+	records.AddPrintFlags(cmd, &body, &format)
 	return cmd
 }

@@ -174,7 +174,8 @@ func traceStore(a *cli.App, r *stores.Reading, chosen *finder, args []string, to
 				return printEvents(ctx, a, d, id, topic)
 			}
 			// An archived message without an id has neither copies nor traces that could be found.
-			return eventTable(a, why.Event{Time: m.StoreTimestamp, What: "stored", Text: archived.Describe(&m.Record), File: m.File, Offset: m.FileOffset})
+			eventTable(a, why.Event{Time: m.StoreTimestamp, What: "stored", Text: archived.Describe(&m.Record), File: m.File, Offset: m.FileOffset})
+			return nil
 		})
 	})
 }
@@ -189,15 +190,13 @@ func printEvents(ctx context.Context, a *cli.App, d *read.Dir, id, topic string)
 		a.Missing(fmt.Errorf("message %s was not found in the store", id))
 		explainAbsence(ctx, a, d, "")
 	}
-	return eventTable(a, events...)
+	eventTable(a, events...)
+	return nil
 }
 
-func eventTable(a *cli.App, events ...why.Event) error {
+func eventTable(a *cli.App, events ...why.Event) {
 	t := a.Table(cli.Left("TIME", 24), cli.Left("EVENT", 20), cli.Left("WHAT", 0))
 	for _, e := range events {
-		if err := t.Row(e, cli.Clock(e.Time), e.What, fmt.Sprintf("%s (%s, offset %d)", e.Text, e.File, e.Offset)); err != nil {
-			return err
-		}
+		t.Add(e, cli.Clock(e.Time), e.What, fmt.Sprintf("%s (%s, offset %d)", e.Text, e.File, e.Offset))
 	}
-	return nil
 }

@@ -183,9 +183,7 @@ func printReceipt(a *cli.App, r *erase.Receipt, done, refused bool) error {
 	t := a.Table(cli.Left("KIND", 11), cli.Left("TOPIC", 26), cli.Right("QUEUE", 5), cli.Right("QOFFSET", 9),
 		cli.Right("OFFSET", 10), cli.Left("IN FILE", 0))
 	for _, c := range r.Records[:min(len(r.Records), maxSteps)] {
-		if err := t.Row(c, c.Kind, c.Topic, c.QueueID, c.QueueOffset, c.Offset, c.File); err != nil {
-			return err
-		}
+		t.Add(c, c.Kind, c.Topic, c.QueueID, c.QueueOffset, c.Offset, c.File)
 	}
 	if more := len(r.Records) - maxSteps; more > 0 {
 		fmt.Fprintf(a.Out, "and %d more records; --json lists all\n", more)

@@ -98,12 +98,8 @@ func rebuildInto(ctx context.Context, a *cli.App, d *read.Dir, to string, accoun
 	if err != nil {
 		return fmt.Errorf("rebuild into %s: %w", to, err)
 	}
-	if made.ResumedAt > 0 {
-		a.Remark(fmt.Sprintf("resumed an interrupted rebuild at offset %d", made.ResumedAt))
-	}
-	if made.Timers > 0 {
-		a.Remark(fmt.Sprintf("timers that wait in the rebuilt files: %d", made.Timers))
-	}
+	a.RemarkCount(made.ResumedAt, "resumed an interrupted rebuild at offset %d")
+	a.RemarkCount(made.Timers, "timers that wait in the rebuilt files: %d")
 	if o.Topic != "" && made.Queues == 0 {
 		a.Remark("no queue was rebuilt, because no record matches; check --topic and --queue")
 	}

@@ -139,9 +139,7 @@ func printJournal(a *cli.App, j *repair.Journal, dry bool) error {
 			fmt.Fprintf(a.Out, "and %d more steps\n", len(j.Steps)-maxSteps)
 			break
 		}
-		if err := t.Row(s, i, s.Op, s.File, s.Offset, s.Length, s.Why); err != nil {
-			return err
-		}
+		t.Add(s, i, s.Op, s.File, s.Offset, s.Length, s.Why)
 	}
 	if dry {
 		fmt.Fprintln(a.Out, "nothing was changed")
@@ -192,9 +190,7 @@ func printJournals(a *cli.App, r *repair.Repair) error {
 	}
 	t := a.Table(cli.Right("NUMBER", 6), cli.Left("KIND", 8), cli.Left("STATE", 8), cli.Right("STEPS", 6), cli.Left("JOURNAL", 0))
 	for _, j := range all {
-		if err := t.Row(j, j.Number, j.Kind, j.State, len(j.Steps), j.Dir()); err != nil {
-			return err
-		}
+		t.Add(j, j.Number, j.Kind, j.State, len(j.Steps), j.Dir())
 	}
 	return nil
 }

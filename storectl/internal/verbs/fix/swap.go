@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -27,9 +28,12 @@ The old files move to a journal, lost+found/repair.<number>; "storectl repair DI
 A rebuild of one topic, queue or log range replaces only that part. An interrupted rebuild is refused.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if same, err := sameFolder(args[0], from); err != nil {
-				return err
-			} else if same {
+			for _, dir := range []string{args[0], from} {
+				if _, err := os.Stat(dir); err != nil {
+					return err
+				}
+			}
+			if input.IsSame(args[0], from) {
 				return fmt.Errorf("--from %s is DIR itself; want the directory that rebuild --to made", from)
 			}
 			made, err := mappedfile.OpenDir(from, &mappedfile.DirOptions{ReadOnly: true})
@@ -49,17 +53,4 @@ A rebuild of one topic, queue or log range replaces only that part. An interrupt
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "print the steps and change nothing")
 	_ = cmd.MarkFlagRequired("from")
 	return cmd
-}
-
-// sameFolder reports whether two paths name the same folder.
-func sameFolder(one, other string) (bool, error) {
-	a, err := os.Stat(one)
-	if err != nil {
-		return false, err
-	}
-	b, err := os.Stat(other)
-	if err != nil {
-		return false, err
-	}
-	return os.SameFile(a, b), nil
 }

@@ -160,7 +160,8 @@ func (c *comparing) runOnAll(ctx context.Context) (err error) {
 	if a.JSON {
 		return a.Line(line)
 	}
-	return c.printText(line)
+	c.printText(line)
+	return nil
 }
 
 func (l diffLine) differs() bool { return l.Findings > 0 || len(l.Different) > 0 }
@@ -184,12 +185,10 @@ func printDifference(a *cli.App, f finding.Finding) {
 }
 
 // printText prints what follows the lines of the messages.
-func (c *comparing) printText(l diffLine) error {
+func (c *comparing) printText(l diffLine) {
 	a := c.app
 	if c.details {
-		if err := printFingerprints(a, l.Different, c.max); err != nil {
-			return err
-		}
+		printFingerprints(a, l.Different, c.max)
 	}
 	for _, f := range l.Files {
 		fmt.Fprintf(a.Out, "%s: %s\n", cli.Printable(f.File), describeFileDiff(f))
@@ -205,10 +204,9 @@ func (c *comparing) printText(l diffLine) error {
 	}
 	fmt.Fprintf(a.Out, "%s: %d queues and structures equal, %d different%s; compared: %s\n",
 		verdict, l.Equal, len(l.Different), hint, strings.Join(l.Compared, ", "))
-	return nil
 }
 
-func printFingerprints(a *cli.App, different [][2]diff.Fingerprint, most int) error {
+func printFingerprints(a *cli.App, different [][2]diff.Fingerprint, most int) {
 	t := a.Table(cli.Left("DIFFERENT", 36), cli.Right("COUNT", 10), cli.Right("FIRST", 10), cli.Right("END", 10), cli.Left("FINGERPRINT", 16))
 	for pair := range firstRows(a, different, most) {
 		for i, f := range pair {
@@ -216,12 +214,9 @@ func printFingerprints(a *cli.App, different [][2]diff.Fingerprint, most int) er
 			if i == 1 {
 				name = "  in the second"
 			}
-			if err := t.Row(nil, name, f.Count, f.First, f.End, fmt.Sprintf("%016x", f.Sum)); err != nil {
-				return err
-			}
+			t.Add(nil, name, f.Count, f.First, f.End, fmt.Sprintf("%016x", f.Sum))
 		}
 	}
-	return nil
 }
 
 // describeFileDiff describes how a file differs.

@@ -80,7 +80,7 @@ const (
 // timerBuffer returns the maxMessageSize that RocketMQ needs for the timers of a store. It reads each whole record into a buffer
 // of about that size, although the setting limits only the body. A larger record stops its timer.
 func timerBuffer(ctx context.Context, d *read.Dir) (size int64) {
-	for u, err := range d.Queues(ctx, read.QueueFilter{Topic: names.TimerTopic}, func(finding.Finding) {}) {
+	for u, err := range d.Queues(ctx, read.QueueFilter{Topic: names.TimerTopic}, finding.Ignore) {
 		if err == nil && u.Valid() && !u.IsFiller() { // check reports the rest
 			size = max(size, int64(u.Size)+rollRoom)
 		}

@@ -63,7 +63,8 @@ Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of
 				if a.JSON {
 					return a.Line(s)
 				}
-				return statText(a, s)
+				statText(a, s)
+				return nil
 			})
 		},
 	}
@@ -75,7 +76,7 @@ Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of
 // statTop is the number of rows in each table of stat.
 const statTop = 5
 
-func statText(a *cli.App, s *stat.Result) error {
+func statText(a *cli.App, s *stat.Result) {
 	l, q := s.Log, s.Queues
 	stopped := "stopped cleanly"
 	if !s.Clean {
@@ -97,29 +98,24 @@ func statText(a *cli.App, s *stat.Result) error {
 	if s.Jobs > 0 {
 		a.Labeled("jobs", "%d are open; pending lists them", s.Jobs)
 	}
-	if err := archivesText(a, &s.Archived); err != nil {
-		return err
-	}
+	archivesText(a, &s.Archived)
 	for _, part := range []struct {
 		head   string
 		shares []stat.Share
 	}{{"TOPIC", s.Topics}, {"TAG", s.Tags}, {"HOUR", bySize(s.Hours)}, {"BODY BYTES", s.Sizes}} {
 		fmt.Fprintln(a.Out)
-		if err := printShares(a, part.head, part.shares, statTop, s.RecordBytes()); err != nil {
-			return err
-		}
+		printShares(a, part.head, part.shares, statTop, s.RecordBytes())
 	}
 	if len(s.Lags) > 0 {
 		fmt.Fprintln(a.Out)
-		return printLags(a, s.Lags, statTop)
+		printLags(a, s.Lags, statTop)
 	}
-	return nil
 }
 
 // archivesText prints the totals of the compaction logs and of tiered storage, and their largest queues.
-func archivesText(a *cli.App, s *stat.Archived) error {
+func archivesText(a *cli.App, s *stat.Archived) {
 	if len(s.Queues) == 0 {
-		return nil
+		return
 	}
 	for _, kind := range []string{archived.Compaction, archived.Tiered} {
 		var sum stat.ArchiveUse
@@ -138,26 +134,21 @@ func archivesText(a *cli.App, s *stat.Archived) error {
 	}
 	a.Labeled("", "%d records with %d bytes are not in the commit log; the tables include them", s.Records, s.Bytes)
 	fmt.Fprintln(a.Out)
-	return archiveTable(a, s.Queues, statTop)
+	archiveTable(a, s.Queues, statTop)
 }
 
 // archiveTable prints the n largest archives, or all if n is 0.
-func archiveTable(a *cli.App, queues []stat.ArchiveUse, n int) error {
+func archiveTable(a *cli.App, queues []stat.ArchiveUse, n int) {
 	t := a.Table(cli.Left("ARCHIVE", 10), cli.Left("TOPIC", 25), cli.Right("QUEUE", 5), cli.Right("RECORDS", 10),
 		cli.Right("BYTES", 14), cli.Right("MIN", 10), cli.Right("MAX", 10))
 	for q := range firstRows(a, slices.SortedStableFunc(slices.Values(queues), func(x, y stat.ArchiveUse) int { return cmp.Compare(y.Bytes, x.Bytes) }), n) {
-		if err := t.Row(q, q.Kind, q.Topic, q.QueueID, q.Records, q.Bytes, q.MinOffset, q.MaxOffset); err != nil {
-			return err
-		}
+		t.Add(q, q.Kind, q.Topic, q.QueueID, q.Records, q.Bytes, q.MinOffset, q.MaxOffset)
 	}
-	return nil
 }
 
 // bySize orders shares by bytes, the largest first.
 func bySize(shares []stat.Share) []stat.Share {
-	sorted := slices.Clone(shares)
-	slices.SortStableFunc(sorted, func(x, y stat.Share) int { return cmp.Compare(y.Bytes, x.Bytes) })
-	return sorted
+	return slices.SortedStableFunc(slices.Values(shares), func(x, y stat.Share) int { return cmp.Compare(y.Bytes, x.Bytes) })
 }
 
 // keyShare is a share whose name is a user's key, and never an escaped topic.
@@ -167,7 +158,7 @@ type keyShare stat.Share
 func (keyShare) ExactBytes() string { return "" }
 
 // printShares prints the first n shares, or all if n is 0.
-func printShares(a *cli.App, head string, shares []stat.Share, n int, all int64) error {
+func printShares(a *cli.App, head string, shares []stat.Share, n int, all int64) {
 	t := a.Table(cli.Left(head, 36), cli.Right("RECORDS", 10), cli.Right("BYTES", 14), cli.Right("BODIES", 14), cli.Right("%", 5))
 	for s := range firstRows(a, shares, n) {
 		var row any = s
@@ -175,15 +166,12 @@ func printShares(a *cli.App, head string, shares []stat.Share, n int, all int64)
 			row = keyShare(s)
 		}
 		part := fmt.Sprintf("%.1f", 100*float64(s.Bytes)/float64(max(all, 1)))
-		if err := t.Row(row, s.Name, s.Records, s.Bytes, s.BodyBytes, part); err != nil {
-			return err
-		}
+		t.Add(row, s.Name, s.Records, s.Bytes, s.BodyBytes, part)
 	}
-	return nil
 }
 
 // printLags prints the first n lags, or all if n is 0.
-func printLags(a *cli.App, lags []stat.GroupLag, n int) error {
+func printLags(a *cli.App, lags []stat.GroupLag, n int) {
 	columns := []cli.Column{
 		cli.Left("GROUP", 28), cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("OFFSET", 10), cli.Right("END", 10), cli.Right("LAG", 10),
 	}
@@ -193,11 +181,8 @@ func printLags(a *cli.App, lags []stat.GroupLag, n int) error {
 	t := a.Table(columns...)
 	for l := range firstRows(a, lags, n) {
 		cells := []any{l.Group, l.Topic, l.QueueID, l.Offset, l.End, l.Lag, l.Missed}
-		if err := t.Row(l, cells[:len(columns)]...); err != nil {
-			return err
-		}
+		t.Add(l, cells[:len(columns)]...)
 	}
-	return nil
 }
 
 // firstRows yields the first n rows, and then prints how many it has left out. It yields all unless n is positive.

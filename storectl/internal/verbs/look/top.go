@@ -57,7 +57,8 @@ than 65536 keys, top keeps the largest, and says how many bytes their figures ma
 					return err
 				}
 				keepGroups(a, s, groups)
-				return topText(a, s, by, n)
+				topText(a, s, by, n)
+				return nil
 			})
 		},
 	}
@@ -79,7 +80,7 @@ func keepGroups(a *cli.App, s *stat.Result, groups []string) {
 	}
 }
 
-func topText(a *cli.App, s *stat.Result, by string, n int) error {
+func topText(a *cli.App, s *stat.Result, by string, n int) {
 	if a.JSON {
 		n = 0
 	}
@@ -87,31 +88,20 @@ func topText(a *cli.App, s *stat.Result, by string, n int) error {
 		a.Remark(fmt.Sprintf("too many %ss to count all: a row may lack up to %d bytes, and a %[1]s with less may be left out", by, s.Uncounted))
 	}
 	switch by {
-	case "topic":
-		return printShares(a, "TOPIC", s.Topics, n, s.RecordBytes())
-	case "queue":
-		return printShares(a, "QUEUE", s.ByQueue, n, s.RecordBytes())
-	case "hour":
-		return printShares(a, "HOUR", bySize(s.Hours), n, s.RecordBytes())
 	case "size":
-		return printShares(a, "BODY BYTES", bySize(s.Sizes), n, s.RecordBytes())
-	case "tag":
-		return printShares(a, "TAG", s.Tags, n, s.RecordBytes())
-	case "producer":
-		return printShares(a, "PRODUCER", s.Producers, n, s.RecordBytes())
-	case "key":
-		return printShares(a, "KEY", s.Keys, n, s.RecordBytes())
+		printShares(a, "BODY BYTES", bySize(s.Sizes), n, s.RecordBytes())
 	case "archive":
-		return archiveTable(a, s.Archived.Queues, n)
+		archiveTable(a, s.Archived.Queues, n)
 	case "lag":
-		return printLags(a, s.Lags, n)
-	}
-	t := a.Table(cli.Left("FILE", 26), cli.Right("KEYS", 10), cli.Right("ROOM", 10), cli.Right("FILL %", 6),
-		cli.Right("SLOTS", 10), cli.Right("USED", 10), cli.Right("CHAIN", 6))
-	for _, x := range s.Index {
-		if err := t.Row(x, x.File, x.Keys, x.Room, fmt.Sprintf("%.1f", 100*x.Fill), x.Slots, x.UsedSlots, x.LongestChain); err != nil {
-			return err
+		printLags(a, s.Lags, n)
+	case "index":
+		t := a.Table(cli.Left("FILE", 26), cli.Right("KEYS", 10), cli.Right("ROOM", 10), cli.Right("FILL %", 6),
+			cli.Right("SLOTS", 10), cli.Right("USED", 10), cli.Right("CHAIN", 6))
+		for _, x := range s.Index {
+			t.Add(x, x.File, x.Keys, x.Room, fmt.Sprintf("%.1f", 100*x.Fill), x.Slots, x.UsedSlots, x.LongestChain)
 		}
+	default:
+		shares := map[string][]stat.Share{"topic": s.Topics, "queue": s.ByQueue, "hour": bySize(s.Hours), "tag": s.Tags, "producer": s.Producers, "key": s.Keys}
+		printShares(a, strings.ToUpper(by), shares[by], n, s.RecordBytes())
 	}
-	return nil
 }

@@ -60,14 +60,11 @@ or its records.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return stores.ReadDerived(a, &r, args[0], func(d *read.Dir) error {
-				began := time.Now()
-				list := func() error { return printTransactions(a, cmd, d, open) }
+				defer stores.PrintReadTime(a, d, time.Now())
 				if redo {
-					list = func() error { return printRedoUnits(a, cmd, d) }
+					return printRedoUnits(a, cmd, d)
 				}
-				err := list()
-				stores.PrintReadTime(a, d, began)
-				return err
+				return printTransactions(a, cmd, d, open)
 			})
 		},
 	}

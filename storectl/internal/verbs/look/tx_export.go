@@ -42,9 +42,7 @@ exit status is 1.`,
 				if r.Result == transfer.TxNoGroup {
 					a.Raise(cli.StatusFindings)
 				}
-				if err := t.Row(r, r.PhysicalOffset, r.Group, r.Topic, r.QueueID, r.MsgID, r.HalfQueue, r.HalfOffset, r.Result); err != nil {
-					return err
-				}
+				t.Add(r, r.PhysicalOffset, r.Group, r.Topic, r.QueueID, r.MsgID, r.HalfQueue, r.HalfOffset, r.Result)
 			}
 			return err
 		},

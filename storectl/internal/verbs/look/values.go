@@ -46,9 +46,7 @@ begin with it. OFFSET is the physical offset of the record that last wrote the v
 				t := a.Table(cli.Left("KEY", 32), cli.Right("OFFSET", 12), cli.Right("BYTES", 7), cli.Left("VALUE", 0))
 				for e := range c.Values(strings.Join(args[1:], "")) {
 					row := valueRow{e.Name, e.Value, e.At, listing.UnlessUTF8([]byte(e.Name)), listing.UnlessUTF8([]byte(e.Value))}
-					if err := t.Row(row, e.Name, e.At, len(e.Value), e.Value); err != nil {
-						return err
-					}
+					t.Add(row, e.Name, e.At, len(e.Value), e.Value)
 				}
 				return nil
 			})

@@ -26,20 +26,15 @@ func benchReport(a *cli.App, r *bench.Report) error {
 		}
 		fmt.Fprintf(a.Out, "segment: %d\n\n", r.Segment)
 	}
-	if err := printIntervals(a, r.Intervals); err != nil {
-		return err
-	}
+	printIntervals(a, r.Intervals)
 	t := a.Table(cli.Left("case", 60), cli.Right("ops/s", 12), cli.Right("MB/s", 8), cli.Right("p50", 10),
 		cli.Right("p99", 10), cli.Right("p999", 10), cli.Right("syncs/op", 8))
 	for _, x := range r.Results {
 		if x.Refused != "" && !a.JSON {
 			continue // a warning names it
 		}
-		err := t.Row(map[string]any{"result": x}, x.Name, fmt.Sprintf("%.0f", x.Rate), x.Megabytes(),
+		t.Add(map[string]any{"result": x}, x.Name, fmt.Sprintf("%.0f", x.Rate), x.Megabytes(),
 			percentile(x.P50), percentile(x.P99), percentile(x.P999), x.SyncsPerOp())
-		if err != nil {
-			return err
-		}
 	}
 	if !a.JSON {
 		return r.WriteAdvice(a.Out)
@@ -58,7 +53,7 @@ func benchReport(a *cli.App, r *bench.Report) error {
 }
 
 // printIntervals prints a table for each case of a long run. Its bars plot the rate and the p99 over time.
-func printIntervals(a *cli.App, intervals []bench.Result) error {
+func printIntervals(a *cli.App, intervals []bench.Result) {
 	const width = 20
 	fastest, slowest := map[string]float64{}, map[string]float64{}
 	for _, x := range intervals {
@@ -74,17 +69,13 @@ func printIntervals(a *cli.App, intervals []bench.Result) error {
 				fmt.Fprintf(a.Out, "Intervals of %s\n", x.Name)
 			}
 		}
-		err := t.Row(map[string]any{"interval": x}, fmt.Sprintf("%.2f", x.End), x.Megabytes(), fmt.Sprintf("%.0f", x.Rate),
+		t.Add(map[string]any{"interval": x}, fmt.Sprintf("%.2f", x.End), x.Megabytes(), fmt.Sprintf("%.0f", x.Rate),
 			bar(x.Rate, fastest[x.Name]), percentile(x.P50), percentile(x.P99), bar(float64(x.P99), slowest[x.Name]))
-		if err != nil {
-			return err
-		}
 		isLast := i == len(intervals)-1 || x.Name != intervals[i+1].Name
 		if isLast && !a.JSON {
 			fmt.Fprintln(a.Out)
 		}
 	}
-	return nil
 }
 
 // percentile drops the digits that would not fit a column. It returns a dash if the samples were too few.

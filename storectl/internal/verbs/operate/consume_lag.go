@@ -36,19 +36,13 @@ func (c *consuming) reportLag(ctx context.Context, ask progressFunc) <-chan stru
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if c.lagEvery == 0 {
-			return
-		}
-		ticker := time.NewTicker(c.lagEvery)
-		defer ticker.Stop()
-		for {
+		for ticks := time.Tick(c.lagEvery); ctx.Err() == nil; { // an interval of 0 never ticks
 			select {
-			case <-ticker.C:
+			case <-ticks:
 				if err := c.printLag(ctx, ask); err != nil {
 					return
 				}
 			case <-ctx.Done():
-				return
 			}
 		}
 	}()

@@ -110,7 +110,8 @@ func (s *groupFlags) run(cmd *cobra.Command, args []string) (err error) {
 	} else if s.request.Verb == groupadmin.Delete && len(rows) > 0 && err == nil {
 		s.app.Remark("the group is deleted; a consumer that still runs creates it again, without pause and rate")
 	}
-	return cmp.Or(printGroups(s.app, &s.request, rows), err, groupadmin.CheckFound(&s.request, rows))
+	printGroups(s.app, &s.request, rows)
+	return cmp.Or(err, groupadmin.CheckFound(&s.request, rows))
 }
 
 // prepare checks the flags, and completes the request.

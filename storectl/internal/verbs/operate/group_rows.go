@@ -11,9 +11,9 @@ import (
 )
 
 // printGroups prints the result of a verb of group.
-func printGroups(a *cli.App, r *groupadmin.Request, rows []groupadmin.Row) error {
+func printGroups(a *cli.App, r *groupadmin.Request, rows []groupadmin.Row) {
 	if len(rows) == 0 {
-		return nil
+		return
 	}
 	columns, cells := groupColumns(r.Verb)
 	columns = append([]cli.Column{cli.Left("BROKER", 14), cli.Left("GROUP", 24)}, columns...)
@@ -24,16 +24,13 @@ func printGroups(a *cli.App, r *groupadmin.Request, rows []groupadmin.Row) error
 	t := a.Table(columns[first:]...)
 	for _, row := range rows {
 		row.DryRun = r.DryRun
-		if err := t.Row(row, append([]any{row.Broker, row.Group}, cells(&row)...)[first:]...); err != nil {
-			return err
-		}
+		t.Add(row, append([]any{row.Broker, row.Group}, cells(&row)...)[first:]...)
 	}
 	for _, row := range rows {
 		if row.Backlog != nil && !a.JSON {
 			explainBacklog(a, &row)
 		}
 	}
-	return nil
 }
 
 // explainBacklog prints what the columns of a status do not show.

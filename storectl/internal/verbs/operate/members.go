@@ -89,7 +89,8 @@ func changeMembers(a *cli.App, change func(*consensus.Client, context.Context, [
 		if err != nil {
 			return fmt.Errorf("the change is made, but %w", err)
 		}
-		return printMembers(a, after.Rows())
+		printMembers(a, after.Rows())
+		return nil
 	}
 	peers.Require(cmd)
 	flags.AddProtection(cmd, &protection)

@@ -63,10 +63,10 @@ func printRecovered(a *cli.App, r *consensus.Recovered) error {
 	if r.MissingBytes == 0 && !r.Complete {
 		missing = "cannot tell"
 	}
-	err := a.Table(cli.Right("LOG END", 14), cli.Left("LAST STORED", 24), cli.Right("BYTES ADDED", 12), cli.Right("KNOWN MISSING", 14)).
-		Row(r, r.LogEnd, cli.Clock(r.LastStoreTime), r.AddedBytes, missing)
+	a.Table(cli.Right("LOG END", 14), cli.Left("LAST STORED", 24), cli.Right("BYTES ADDED", 12), cli.Right("KNOWN MISSING", 14)).
+		Add(r, r.LogEnd, cli.Clock(r.LastStoreTime), r.AddedBytes, missing)
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(a.Out, cli.Printable(warning))
 	}
-	return err
+	return nil
 }

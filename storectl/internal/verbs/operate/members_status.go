@@ -49,7 +49,8 @@ brokers' own --peers list. The status is 2 if no member answers, and 1 otherwise
 					a.Remark("member " + r.Addr + ": " + r.Differs)
 				}
 			}
-			return printMembers(a, rows)
+			printMembers(a, rows)
+			return nil
 		},
 	}
 	peers.Require(cmd)
@@ -57,7 +58,7 @@ brokers' own --peers list. The status is 2 if no member answers, and 1 otherwise
 	return cmd
 }
 
-func printMembers(a *cli.App, rows []survey.Row) error {
+func printMembers(a *cli.App, rows []survey.Row) {
 	width := len("MEMBER")
 	for _, r := range rows {
 		width = max(width, len(r.Addr))
@@ -73,11 +74,8 @@ func printMembers(a *cli.App, rows []survey.Row) error {
 		if r.Role == survey.Unreachable {
 			cells = []any{r.Addr, r.Role, votes, "-", "-", "-", strings.TrimPrefix(r.Problem, "member "+r.Addr+": ")}
 		}
-		if err := t.Row(r, cells...); err != nil {
-			return err
-		}
+		t.Add(r, cells...)
 	}
-	return nil
 }
 
 // remarkOnProtection names the members whose protection is not on, if the command or any member has credentials.

@@ -77,15 +77,13 @@ no backup. It is 2 if a key is missing, or if objects must be thawed. Only verif
 		if len(histories) == 0 {
 			a.Missing(fmt.Errorf("%s has no backup", cmd.Flags().Arg(0)))
 		}
-		if err := printRanges(a, histories); err != nil {
-			return err
-		}
+		printRanges(a, histories)
 		reportHistories(a, histories)
 		return nil
 	})
 }
 
-func printRanges(a *cli.App, histories []backups.History) error {
+func printRanges(a *cli.App, histories []backups.History) {
 	idWidth := len("HISTORY")
 	for _, h := range histories {
 		idWidth = max(idWidth, len(h.ID))
@@ -98,12 +96,9 @@ func printRanges(a *cli.App, histories []backups.History) error {
 			writer = h.Writers[0]
 		}
 		for _, r := range rangeRows(h) {
-			if err := t.Row(r, r.Kind, cli.Clock(r.Since), cli.Clock(r.Until), r.From, r.To, r.History, writer); err != nil {
-				return err
-			}
+			t.Add(r, r.Kind, cli.Clock(r.Since), cli.Clock(r.Until), r.From, r.To, r.History, writer)
 		}
 	}
-	return nil
 }
 
 func rangeRows(h backups.History) (rows []rangeRow) {
@@ -190,9 +185,7 @@ func verifyBackup(a *cli.App, b *backups.Backup, o history.VerifyOptions) error 
 	} else if v == nil || a.Verb.Context().Err() != nil {
 		return err
 	}
-	for _, text := range v.Warnings {
-		a.Remark(text)
-	}
+	a.Remarks(v.Warnings)
 	for _, text := range v.Problems {
 		a.Missing(errors.New(text))
 	}

@@ -180,9 +180,7 @@ func (x *exporting) reportOmissions(lacks transfer.Omissions) {
 }
 
 func (x *exporting) reportRemoved(n int64) {
-	if n > 0 {
-		x.app.Remark(fmt.Sprintf("trimmed or deleted messages that were left out: %d (--removed exports them)", n))
-	}
+	x.app.RemarkCount(n, "trimmed or deleted messages that were left out: %d (--removed exports them)")
 }
 
 // list writes the messages as CSV or as bare bodies.

@@ -120,11 +120,10 @@ func copyWithProgress(ctx context.Context, a *cli.App, f *followFlags) error {
 func reportWhile(work func() error, every time.Duration, report func()) error {
 	ended := make(chan error, 1)
 	go func() { ended <- work() }()
-	tick := time.NewTicker(every)
-	defer tick.Stop()
+	tick := time.Tick(every)
 	for {
 		select {
-		case <-tick.C:
+		case <-tick:
 			report()
 		case err := <-ended:
 			return err

@@ -128,9 +128,7 @@ func newStore(ctx context.Context, a *cli.App, dir string, o *rocketstore.Option
 	if err != nil {
 		return errors.Join(workdir.Resumable(err, dir), t.Close())
 	}
-	if done.ResumedAt > 0 {
-		a.Remark(fmt.Sprintf("resumed an interrupted import at offset %d", done.ResumedAt))
-	}
+	a.RemarkCount(done.ResumedAt, "resumed an interrupted import at offset %d")
 	reportSkipped(a, records)
 	return printImported(a, done, o)
 }
@@ -140,12 +138,8 @@ func printImported(a *cli.App, done transfer.Result, o *rocketstore.Options) err
 	if done.Batches > 0 {
 		a.Missing(fmt.Errorf("batch records of 5.x whose body is not a list of messages, so that consumers get each as one message: %d", done.Batches))
 	}
-	if done.Archived > 0 {
-		a.Remark(fmt.Sprintf("messages before a large gap that only a compaction log has: %d (RocketMQ 3 and 4 do not read it)", done.Archived))
-	}
-	if done.Delivered > 0 {
-		a.Remark(fmt.Sprintf("delivered delayed messages that were left out: %d", done.Delivered))
-	}
+	a.RemarkCount(done.Archived, "messages before a large gap that only a compaction log has: %d (RocketMQ 3 and 4 do not read it)")
+	a.RemarkCount(done.Delivered, "delivered delayed messages that were left out: %d")
 	if d, _ := dialect.Parse(cmp.Or(o.Dialect, "4.9")); done.Prepared > 0 && !d.HasStateTable && o.Transactions != rocketstore.StateTable { // opening has checked the name
 		a.Remark(fmt.Sprintf("open transactions of 3.1 that this store will never check or commit: %d (to keep them, import again with --dialect 3.1)",
 			done.Prepared))
@@ -153,28 +147,16 @@ func printImported(a *cli.App, done transfer.Result, o *rocketstore.Options) err
 	if done.Records == 0 {
 		a.Remark("the input has no records, so the new store is empty: check that the export succeeded")
 	}
-	if done.Marks > 0 {
-		a.Remark(fmt.Sprintf("heads and notes of atomic batches that were left out: %d", done.Marks))
-	}
-	if done.Finished > 0 {
-		a.Remark(fmt.Sprintf("finished timers and recalls that were left out: %d", done.Finished))
-	}
-	if done.Renumbered > 0 {
-		a.Remark(fmt.Sprintf("messages with a new queue offset: %d (old consumer offsets do not apply to their queues)", done.Renumbered))
-	}
-	if done.Gaps > 0 {
-		a.Remark(fmt.Sprintf("queue offsets without a message: %d (for each, RocketMQ may deliver the next message once more; "+
-			"import --namesrv leaves no gaps)", done.Gaps))
-	}
+	a.RemarkCount(done.Marks, "heads and notes of atomic batches that were left out: %d")
+	a.RemarkCount(done.Finished, "finished timers and recalls that were left out: %d")
+	a.RemarkCount(done.Renumbered, "messages with a new queue offset: %d (old consumer offsets do not apply to their queues)")
+	a.RemarkCount(done.Gaps, "queue offsets without a message: %d (for each, RocketMQ may deliver the next message once more; "+
+		"import --namesrv leaves no gaps)")
 	if done.Delayed > 0 && o.Recovery.DelayLevels == "" {
 		a.Remark("delayed messages got the default delays; if the source broker had its own messageDelayLevel, import again with --delay-levels")
 	}
-	if done.Catalog > 0 {
-		a.Remark(fmt.Sprintf("records with values, trims or deleted topics: %d", done.Catalog))
-	}
-	if done.Keyless > 0 {
-		a.Remark(fmt.Sprintf("messages that consumers do not get, because their topic is compacted and they have no key: %d", done.Keyless))
-	}
+	a.RemarkCount(done.Catalog, "records with values, trims or deleted topics: %d")
+	a.RemarkCount(done.Keyless, "messages that consumers do not get, because their topic is compacted and they have no key: %d")
 	if done.Readable+done.Catalog+done.Keyless < done.Records {
 		a.Remark(fmt.Sprintf("consumers can read %d of the %d records; %d serve transactions and delays",
 			done.Readable, done.Records, done.Records-done.Readable-done.Catalog-done.Keyless))
@@ -200,13 +182,7 @@ func fillStore(ctx context.Context, a *cli.App, t *resume.Import, o *rocketstore
 }
 
 func reportSkipped(a *cli.App, records *transfer.Spool) {
-	if records.Duplicates > 0 {
-		a.Remark(fmt.Sprintf("repeated records that were skipped: %d", records.Duplicates))
-	}
-	if records.Removed > 0 {
-		a.Remark(fmt.Sprintf("messages that the input trims or deletes later: %d (to keep them, remove those lines of %s)", records.Removed, names.CatalogTopic))
-	}
-	if records.IgnoredRemovals > 0 {
-		a.Remark(fmt.Sprintf("trims and deletions that were not applied, because the input mixes stores: %d", records.IgnoredRemovals))
-	}
+	a.RemarkCount(records.Duplicates, "repeated records that were skipped: %d")
+	a.RemarkCount(records.Removed, "messages that the input trims or deletes later: %d (to keep them, remove those lines of %s)", names.CatalogTopic)
+	a.RemarkCount(int64(records.IgnoredRemovals), "trims and deletions that were not applied, because the input mixes stores: %d")
 }

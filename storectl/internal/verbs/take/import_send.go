@@ -113,7 +113,8 @@ func toBrokers(ctx context.Context, a *cli.App, s *importSend, in io.Reader) (er
 		Cursor: &done, Save: func(c *transfer.SendCursor) error { return s.cursor.Save(c) }, Warn: a.Missing, Remark: a.Remark,
 	}
 	totals, err := sender.Run(ctx, records)
-	return errors.Join(err, printSent(a, totals), stop())
+	printSent(a, totals)
+	return errors.Join(err, stop())
 }
 
 // startProducer starts a producer for stored messages. The caller calls stop.
@@ -124,19 +125,18 @@ func (s *importSend) startProducer(ctx context.Context) (p *producer.Producer, s
 	})
 }
 
-func printSent(a *cli.App, t transfer.SendTotals) error {
+func printSent(a *cli.App, t transfer.SendTotals) {
 	var left int64
 	for _, n := range t.LeftOut {
 		left += n
 	}
 	a.Unconfirmed(t.Unsafe)
-	err := a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("LEFT OUT", 9), cli.Right("SECONDS", 8)).
-		Row(t, t.Sent, t.Failed, left, fmt.Sprintf("%.2f", t.Seconds))
-	if err != nil || a.JSON {
-		return err
+	a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("LEFT OUT", 9), cli.Right("SECONDS", 8)).
+		Add(t, t.Sent, t.Failed, left, fmt.Sprintf("%.2f", t.Seconds))
+	if a.JSON {
+		return
 	}
 	for _, why := range slices.Sorted(maps.Keys(t.LeftOut)) {
 		fmt.Fprintf(a.Out, "left out: %d of %s\n", t.LeftOut[why], why)
 	}
-	return nil
 }

@@ -57,9 +57,7 @@ func restoreVerb(a *cli.App) *cobra.Command {
 }
 
 func printRestored(a *cli.App, r *backup.Restored, dir string) error {
-	for _, text := range r.Warnings {
-		a.Remark(text)
-	}
+	a.Remarks(r.Warnings)
 	if r.NeedsRepair {
 		a.Remark(remedy.Textf("%v prints the commands that repair the store", remedy.Run("check")).TextFor(remedy.Store{Dir: dir}))
 		a.Raise(cli.StatusFindings)

@@ -3,7 +3,6 @@ package take
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -45,7 +44,7 @@ before it writes, but RocketMQ and other programs then change both stores.`,
 				if err != nil {
 					return err
 				}
-				if _, err := os.Lstat(to); err == nil {
+				if input.Exists(to) {
 					return fmt.Errorf("%s: %w", to, errSnapshotTo)
 				}
 				logs, err := r.Logs(args[0])
