@@ -13,9 +13,7 @@ import (
 func (c *checker) checkCatalog(ctx context.Context, queues map[names.Queue]queueSpan) error {
 	if c.dir.Exists(catalog.BaseFile) {
 		_, err := catalog.Read(c.dir.Mapped(), catalog.BaseFile)
-		if f, damaged := finding.OfCorruption(err, finding.BadCatalogFile); damaged {
-			c.out.report(f)
-		} else if err != nil {
+		if err := finding.ReportDamage(err, finding.BadCatalogFile, c.out.report); err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -161,29 +160,20 @@ func (c *checker) run(ctx context.Context) error {
 		return err
 	}
 	c.checkEmptyLog(ctx)
-	if err := c.out.handleError(ctx, checkModes(ctx, c.dir, c.out.report)); err != nil {
-		return err
-	}
-	c.checkEndWithoutQueues(ctx)
-	if err := c.out.handleError(ctx, checkCheckpoint(c.dir, c.out, c.log, c.rules)); err != nil {
-		return err
-	}
-	spans := c.queues.spans()
-	if err := c.out.handleError(ctx, c.checkArchives(ctx, spans)); err != nil {
-		return err
-	}
-	if err := c.out.handleError(ctx, c.checkKept(ctx, spans)); err != nil {
-		return err
-	}
-	if err := c.out.handleError(ctx, c.checkCatalog(ctx, spans)); err != nil {
-		return err
-	}
-	settings := newConfigChecker(c.dir, c.out, c.loss)
-	if err := settings.run(ctx, spans, c.queues.samples); err != nil {
-		return err
-	}
-	if err := c.out.handleError(ctx, timers.Check(ctx, c.dir, c.out.report)); err != nil {
-		return err
+	spans, settings := c.queues.spans(), newConfigChecker(c.dir, c.out, c.loss)
+	for _, step := range []func() error{
+		func() error { return checkModes(ctx, c.dir, c.out.report) },
+		func() error { return c.checkEndWithoutQueues(ctx) },
+		func() error { return checkCheckpoint(c.dir, c.out, c.log, c.rules) },
+		func() error { return c.checkArchives(ctx, spans) },
+		func() error { return c.checkKept(ctx, spans) },
+		func() error { return c.checkCatalog(ctx, spans) },
+		func() error { return settings.run(ctx, spans, c.queues.samples) },
+		func() error { return timers.Check(ctx, c.dir, c.out.report) },
+	} {
+		if err := c.out.handleError(ctx, step()); err != nil {
+			return err
+		}
 	}
 	c.out.finish()
 	c.sumUpLoss(spans, settings)
@@ -415,15 +405,8 @@ func (c *checker) checkEmptyLog(ctx context.Context) {
 		})
 	} else if f, missing := c.dir.MissingLog(ctx); missing {
 		c.out.report(f)
-	} else if lostlog.IsFragment(c.dir.FS) && c.lacksSegments() {
-		c.out.report(finding.Finding{
-			Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir,
-			Text: "the log is empty, but the other files are only a part of a store" + c.dir.MisplacedLogHint(""),
-		})
+	} else if f, fragment := c.dir.MissingLogOrFragment(ctx); fragment {
+		f.Text = "the log is empty, but the other files are only a part of a store" + c.dir.MisplacedLogHint("")
+		c.out.report(f)
 	}
-}
-
-func (c *checker) lacksSegments() bool {
-	segments, err := c.dir.LogSegments(finding.Ignore)
-	return err == nil && len(segments) == 0
 }

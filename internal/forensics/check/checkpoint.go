@@ -12,10 +12,10 @@ import (
 )
 
 // checkEndWithoutQueues reports a log that has lost its end, in a store without a unit that could show that.
-func (c *checker) checkEndWithoutQueues(ctx context.Context) {
+func (c *checker) checkEndWithoutQueues(ctx context.Context) error {
 	segs, _, err := c.dir.Segments(finding.Ignore)
 	if err != nil || len(segs) == 0 || c.stats.Units > 0 || !c.stats.Clean {
-		return
+		return nil //nolint:nilerr // the scan has reported it
 	}
 	report := func(f finding.Finding) {
 		if f.Kind == finding.LostEnd { // the scan has reported the others
@@ -23,6 +23,7 @@ func (c *checker) checkEndWithoutQueues(ctx context.Context) {
 		}
 	}
 	c.dir.ReadLog(ctx, read.LogRange{From: segs[len(segs)-1].Start}, report, func(*read.LogRecord, error) bool { return ctx.Err() == nil })
+	return ctx.Err()
 }
 
 // checkCheckpoint compares the checkpoint with the log.

@@ -247,7 +247,7 @@ func (c *indexChecker) compare(r *read.LogRecord, i *indexItem) {
 
 // hasKeyHash reports whether any key of the record, indexed or not, has the stored hash.
 func (c *indexChecker) hasKeyHash(r *read.LogRecord, stored int32) bool {
-	base := message.HashMore(message.HashMore(0, r.Topic), "#")
+	base := c.base(r.Topic)
 	if sameHash(stored, message.HashMore(base, message.Lookup(r.Properties, message.PropertyUniqueKey))) {
 		return true
 	}

@@ -25,7 +25,7 @@ func (c *checker) checkKept(ctx context.Context, spans map[names.Queue]queueSpan
 	list, err := c.dir.Kept()
 	if err != nil {
 		c.loss.lacksKeptList = true
-		return c.reportKept(err)
+		return finding.ReportDamage(err, finding.BadKeptFile, c.out.report)
 	}
 	for _, e := range entries {
 		number, ok := kept.ParseName(e.Name)
@@ -43,7 +43,7 @@ func (c *checker) checkKept(ctx context.Context, spans map[names.Queue]queueSpan
 	lostRows := map[int64]*runs{} // by the number of their file
 	for _, f := range list.Files {
 		lostRows[f.Number] = new(runs)
-		err = errors.Join(err, c.reportKept(c.checkKeptFile(ctx, list, f, lostRows[f.Number])))
+		err = errors.Join(err, finding.ReportDamage(c.checkKeptFile(ctx, list, f, lostRows[f.Number]), finding.BadKeptFile, c.out.report))
 	}
 	for q, k := range list.Queues {
 		c.countKeptLoss(q, k, lostRows)
@@ -89,15 +89,6 @@ func (c *checker) checkKeptFile(ctx context.Context, list *kept.List, f kept.Fil
 	return cmp.Or(ctx.Err(),
 		content.EachPlace(math.MinInt64, func(_, _ int64) bool { return true }),
 		content.EachKey(0, func(int64, uint32) bool { return true }))
-}
-
-// reportKept reports damage, and returns any other error.
-func (c *checker) reportKept(err error) error {
-	if f, damaged := finding.OfCorruption(err, finding.BadKeptFile); damaged {
-		c.out.report(f)
-		return nil
-	}
-	return err
 }
 
 // countKeptLoss counts the messages of a queue whose rows are lost.

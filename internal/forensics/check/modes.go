@@ -24,11 +24,7 @@ func checkModes(ctx context.Context, d *read.Dir, report func(finding.Finding)) 
 		if err == nil && ctx.Err() == nil {
 			_, err = db.Count()
 		}
-		if f, ok := finding.OfCorruption(err, finding.BadFile); ok {
-			report(f)
-		} else {
-			errs = append(errs, err)
-		}
+		errs = append(errs, finding.ReportDamage(err, finding.BadFile, report))
 	}
 	if parts.RocksDBQueues && !d.Clean() {
 		report(finding.Finding{

@@ -106,9 +106,7 @@ func (c *queueChecker) compareExtension(r *read.LogRecord, q *checkedQueue, p de
 		Found: fmt.Sprintf("tags code %d, store time %d", e.TagsCode, e.StoreTime),
 		Text:  fmt.Sprintf("the extension for unit %d of %s does not match its record at %d", p.QueueOffset, read.QueueName(q.QueueFiles), r.PhysicalOffset),
 	}
-	if n, ok := storefs.SegmentOf(q.ext.Segments, at); ok {
-		f.File, f.Offset = q.ext.Segments[n].File, at-q.ext.Segments[n].Start
-	}
+	f.File, f.Offset = storefs.PlaceIn(q.ext.Segments, at)
 	c.out.report(f)
 	return nil
 }

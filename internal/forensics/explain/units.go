@@ -171,9 +171,7 @@ func (x *explainer) index() error {
 	case shape.Slots == 0:
 		return fmt.Errorf("%s: %w: the file does not show how many slots it has", x.File, ErrNothingThere)
 	case x.Offset < slots:
-		at := (x.Offset - index.HeaderSize) / index.SlotSize
-		x.read(index.HeaderSize+at*index.SlotSize, index.SlotSize)
-		x.What = fmt.Sprintf("slot %d of %d", at, shape.Slots)
+		x.row(index.HeaderSize, index.SlotSize, "slot %d of "+strconv.Itoa(int(shape.Slots)))
 		x.number("newest entry", 4, nil)
 	default:
 		x.indexEntry(slots, shape)
@@ -182,9 +180,7 @@ func (x *explainer) index() error {
 }
 
 func (x *explainer) indexEntry(slots int64, shape index.Shape) {
-	n := (x.Offset - slots) / index.EntrySize
-	x.read(slots+n*index.EntrySize, index.EntrySize)
-	x.What = fmt.Sprintf("entry %d of an index file with room for %d", n, shape.Entries-1)
+	x.row(slots, index.EntrySize, "entry %d of an index file with room for "+strconv.Itoa(int(shape.Entries-1)))
 	hash := x.number("key hash", 4, nil)
 	off := x.number("physical offset", 8, nil)
 	x.number("seconds since the file's begin", 4, nil)

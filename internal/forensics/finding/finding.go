@@ -121,6 +121,16 @@ func OfCorruption(err error, kind Kind) (Finding, bool) {
 	return Finding{Kind: kind, Severity: Error, File: c.File, Offset: c.Offset, Text: c.Err.Error()}, true
 }
 
+// ReportDamage reports a CorruptError as a finding, and returns any other error.
+func ReportDamage(err error, kind Kind, report func(Finding)) error {
+	f, damaged := OfCorruption(err, kind)
+	if !damaged {
+		return err
+	}
+	report(f)
+	return nil
+}
+
 // Foreign returns the finding for a file that does not belong in its folder.
 func Foreign(name, text string) Finding {
 	return Finding{Kind: ForeignFile, Severity: Warning, File: name, Text: text}

@@ -124,11 +124,7 @@ func openIndex(t storefs.Tree, name string, neighbour func() index.Shape, report
 	x, err := newIndexFile(name, f, neighbour, report)
 	if x == nil || err != nil {
 		f.Close()
-		if find, ok := finding.OfCorruption(err, finding.BadIndex); ok {
-			report(find)
-			return nil, nil
-		}
-		return nil, err
+		return nil, finding.ReportDamage(err, finding.BadIndex, report)
 	}
 	return x, nil
 }
@@ -188,7 +184,7 @@ func (x *File) Entries() iter.Seq2[index.Numbered, error] {
 				yield(e, err)
 				return
 			}
-			if !yield(e, x.reportDamage(err)) {
+			if !yield(e, finding.ReportDamage(err, finding.BadIndex, x.report)) {
 				return
 			}
 		}
@@ -207,7 +203,7 @@ func reporting[T any](x *File, list func(*index.Dump) iter.Seq2[T, error]) iter.
 			return
 		}
 		for item, err := range list(x.dump) {
-			if !yield(item, x.reportDamage(err)) {
+			if !yield(item, finding.ReportDamage(err, finding.BadIndex, x.report)) {
 				return
 			}
 		}
@@ -216,15 +212,6 @@ func reporting[T any](x *File, list func(*index.Dump) iter.Seq2[T, error]) iter.
 
 // Mute stops the findings about the slots and entries of a file.
 func Mute(x *File) { x.report = finding.Ignore }
-
-// reportDamage reports a corruption error as a finding and returns any other error.
-func (x *File) reportDamage(err error) error {
-	if find, ok := finding.OfCorruption(err, finding.BadIndex); ok {
-		x.report(find)
-		return nil
-	}
-	return err
-}
 
 // LookUp yields the physical offsets of the entries with any of the key hashes.
 func LookUp(x *File, hashes []int32) iter.Seq2[int64, error] {

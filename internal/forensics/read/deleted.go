@@ -33,9 +33,7 @@ type topicHeads struct {
 // the records stay readable by id and key. It reports a damaged file. The result is not safe for concurrent use.
 func (d *Dir) Deleted(report func(finding.Finding)) *Deleted {
 	rules, err := derive.ReadDeletions(d.Mapped())
-	if f, damaged := finding.OfCorruption(err, finding.BadFile); damaged {
-		report(f)
-	} else if err != nil {
+	if err := finding.ReportDamage(err, finding.BadFile, report); err != nil {
 		report(finding.OfReadError(layout.DeletedTopics, err)[0])
 	}
 	return &Deleted{Rules: rules, dir: d, queues: map[string]*topicHeads{}}

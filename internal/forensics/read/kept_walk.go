@@ -107,10 +107,6 @@ func (k *keptWalk) placesIn(ctx context.Context, f kept.File, runs []keptRun) (p
 
 // fail reports damage, and yields any other error. It reports whether to continue.
 func (k *keptWalk) fail(err error) bool {
-	f, damaged := finding.OfCorruption(err, finding.BadKeptFile)
-	if !damaged {
-		return k.yield(nil, err)
-	}
-	k.report(f)
-	return true
+	err = finding.ReportDamage(err, finding.BadKeptFile, k.report)
+	return err == nil || k.yield(nil, err)
 }

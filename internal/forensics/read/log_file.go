@@ -209,24 +209,9 @@ func (l *LogFile) Torn() (commitlog.Record, bool) {
 // RecordAt returns the record that starts at a physical offset, or false if there is none. It reports a record that
 // fails its CRC and returns it with Damaged set.
 func (d *Dir) RecordAt(off int64, report func(finding.Finding)) (LogRecord, bool, error) {
-	k := keptReader{dir: d}
-	defer k.close()
-	if r, ok, done, err := d.pushdown.recordAt(off, &k, report); done {
-		return r, ok, err
-	}
-	segs, err := d.LogSegments(finding.Ignore)
-	if err != nil {
-		return LogRecord{}, false, err
-	}
-	for _, seg := range segs {
-		if seg.Start <= off && off < seg.End() {
-			return d.RecordIn(seg, off, report)
-		}
-	}
-	if off < KeptEnd(segs) {
-		return k.at(off, report)
-	}
-	return LogRecord{}, false, nil
+	log := d.RecordReader()
+	defer log.Close()
+	return log.Read(off, report)
 }
 
 // RecordIn is [Dir.RecordAt] for a known segment, which may also be a file of an archive.

@@ -104,7 +104,7 @@ func (v *plainView) ReadDir(name string) (entries []fs.DirEntry, err error) {
 		for _, child := range node.children {
 			entries = append(entries, fs.FileInfoToDirEntry(child.info()))
 		}
-		slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+		fileinfo.Sort(entries)
 		return entries, err
 	}
 	if entries, err = fs.ReadDir(v.FS, name); err != nil || name != derive.ConfigDir {

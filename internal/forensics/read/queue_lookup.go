@@ -44,26 +44,16 @@ func (d *Dir) UnitAt(topic string, queueID int32, queueOffset int64) (QueueUnit,
 	}
 	u := QueueUnit{Topic: topic, QueueID: queueID, Index: queueOffset}
 	segs, err := d.QueueSegments(derive.QueueDir, topic, queueID)
-	if err != nil || queueOffset < 0 || queueOffset > (1<<62)/consumequeue.UnitSize {
-		return u, false, err
-	}
-	pos := queueOffset * consumequeue.UnitSize
-	n, ok := storefs.SegmentOf(segs, pos)
-	if !ok || pos+consumequeue.UnitSize > segs[n].End() {
-		return u, false, nil
-	}
-	f, err := d.Open(segs[n].File)
 	if err != nil {
 		return u, false, err
 	}
-	defer f.Close()
-	u.File, u.Offset = segs[n].File, pos-segs[n].Start
-	var b [consumequeue.UnitSize]byte
-	if _, err := f.ReadAt(b[:], u.Offset); err != nil {
-		return u, false, err
+	units := unitfile.Reader{Tree: d.Tree, Segments: segs, Window: consumequeue.UnitSize}
+	defer units.Close()
+	var ok bool
+	if u.Unit, ok, err = units.Unit(queueOffset); ok {
+		u.File, u.Offset = storefs.PlaceIn(segs, unitfile.Pos(queueOffset))
 	}
-	u.Unit, err = consumequeue.Decode(b[:])
-	return u, true, err
+	return u, ok, err
 }
 
 // batchPlace is what a batch queue knows about one queue offset.

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // DamagedCRC is the value of [LogRecord.Damaged] for a record that fails its body CRC or its __CRC32# property
@@ -39,6 +40,11 @@ func (r *LogRecord) ID() string {
 		return ""
 	}
 	return r.Record.ID()
+}
+
+// UniqueKey returns the id that the client gave a message, or "".
+func UniqueKey(r *LogRecord) string {
+	return string(message.Lookup(r.Properties, message.PropertyUniqueKey))
 }
 
 // Clone returns a copy that stays valid after the next read.

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"path"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -187,8 +186,7 @@ func addOffset(rows map[string]any, group string, key, value []byte) bool {
 func (d *Dir) addGroupTopics(rows map[string]any) {
 	topics, _ := d.Topics() // reading the queues reports the error
 	for _, name := range topics {
-		ofGroup := strings.HasPrefix(name, names.RetryPrefix) || strings.HasPrefix(name, names.DeadLetterPrefix)
-		if rows[name] != nil || !ofGroup {
+		if rows[name] != nil || !names.OfGroup([]byte(name)) {
 			continue
 		}
 		if queues, _ := d.topicQueues(path.Join(derive.QueueDir, name), name, finding.Ignore); len(queues) > 0 {

@@ -218,9 +218,8 @@ func (s *Source) throughUnit(q *sourceQueue, at int64) (*commitlog.Record, error
 }
 
 func (q *sourceQueue) wrongUnit(at int64, err error) error {
-	n, _ := storefs.SegmentOf(q.units.Segments, unitfile.Pos(at))
-	seg := q.units.Segments[n]
-	return &mappedfile.CorruptError{File: seg.File, Offset: unitfile.Pos(at) - seg.Start, Err: fmt.Errorf("unit %d: %w", at, err)}
+	file, offset := storefs.PlaceIn(q.units.Segments, unitfile.Pos(at))
+	return &mappedfile.CorruptError{File: file, Offset: offset, Err: fmt.Errorf("unit %d: %w", at, err)}
 }
 
 // recordAt returns the record at a physical offset, or nil if the offset lies outside the log.

@@ -40,8 +40,7 @@ func NeedsTopicEntry(topic string) bool {
 
 // IsTransit reports whether a topic holds only the broker's copies of messages that were sent to another topic.
 func IsTransit(topic string) bool {
-	ofGroup := strings.HasPrefix(topic, names.RetryPrefix) || strings.HasPrefix(topic, names.DeadLetterPrefix)
-	return ofGroup || slices.Contains(names.HoldingTopics(), topic)
+	return names.OfGroup([]byte(topic)) || slices.Contains(names.HoldingTopics(), topic)
 }
 
 // HoldsCopies reports whether a broker may put copies of other topics' messages into a topic.

@@ -137,7 +137,7 @@ func (b *builder) build(ctx context.Context, o Options) error {
 	defer b.count()
 	err = finding.RunSteps(ctx, b.resume, b.rewindFiles, b.open, b.run, b.keepEnds)
 	if err == nil && b.states != nil {
-		err = b.makeStates(ctx, b.dir, b.deliver)
+		err = b.makeStates(ctx)
 	}
 	if err == nil && b.progress.Options.Timers {
 		b.made.Timers, err = timers.RebuildFrom(ctx, b.dir, b.to, b.progress.FirstTimer, b.deliver)

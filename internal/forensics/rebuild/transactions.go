@@ -29,10 +29,10 @@ func (b *builder) openTransactions(to mappedfile.FS, o Options, sizes read.Sizes
 }
 
 // makeStates rebuilds the state table in a second pass over the log. Each record gets the number in its message.
-func (b *builder) makeStates(ctx context.Context, d *read.Dir, report func(finding.Finding)) error {
-	l := &logRecords{d.RecordReader()}
+func (b *builder) makeStates(ctx context.Context) error {
+	l := &logRecords{b.dir.RecordReader()}
 	defer l.Close()
-	if err := recovery.MakeStates(ctx, l, events(ctx, d), 0, b.states, warningSink(report)); err != nil {
+	if err := recovery.MakeStates(ctx, l, events(ctx, b.dir), 0, b.states, warningSink(b.deliver)); err != nil {
 		return err
 	}
 	return b.states.Sync(0)

@@ -105,14 +105,10 @@ func (c *catalogReader) loadFiles() error {
 		}
 		return catalog.Decode(r)
 	})
-	if f, damaged := finding.OfCorruption(err, finding.BadCatalogFile); damaged {
-		c.report(f)
-		return nil
-	}
 	if err == nil {
 		c.Table = table
 	}
-	return err
+	return finding.ReportDamage(err, finding.BadCatalogFile, c.report)
 }
 
 // followQueue applies the queued records after Last. It returns false if the queue does not lead to all of them.

@@ -91,6 +91,15 @@ func SegmentOf(segs []derive.Segment, pos int64) (int, bool) {
 	return i, i < len(segs) && segs[i].Start <= pos
 }
 
+// PlaceIn returns the file that contains position pos, and the offset in it. Without such a segment both are zero.
+func PlaceIn(segs []derive.Segment, pos int64) (file string, offset int64) {
+	n, ok := SegmentOf(segs, pos)
+	if !ok {
+		return "", 0
+	}
+	return segs[n].File, pos - segs[n].Start
+}
+
 // ZeroFile reports whether a file is all zeros.
 func (t Tree) ZeroFile(seg derive.Segment) bool {
 	f, err := t.Open(seg.File)

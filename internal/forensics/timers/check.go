@@ -24,7 +24,6 @@ import (
 // checker compares the timer log, the wheel and their checkpoint with each other and with the commit log.
 type checker struct {
 	*state
-	dir     *read.Dir
 	deliver func(finding.Finding)
 	clean   bool
 	shape   timerlog.Shape
@@ -47,7 +46,7 @@ func Check(ctx context.Context, d *read.Dir, report func(finding.Finding)) error
 				Text: "the timer holds " + finding.Count(n, "undelivered message", "undelivered messages"),
 			})
 		}
-		c := &checker{state: t, dir: d, deliver: report, clean: d.Clean(), slots: map[int64]timerlog.Slot{}, linked: map[int64]uint64{}}
+		c := &checker{state: t, deliver: report, clean: d.Clean(), slots: map[int64]timerlog.Slot{}, linked: map[int64]uint64{}}
 		c.checkCheckpoint()
 		writtenByUs := t.checkpoint.Own || t.checkpoint.Carried
 		if writtenByUs && t.checkpoint.LogEnd == 0 && !d.Exists(timerlog.WheelFile) {

@@ -17,7 +17,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // history is what the groups have done with the message.
@@ -70,13 +69,9 @@ func (w *tracer) readHistory(ctx context.Context, r *read.LogRecord) error {
 	})
 }
 
-func uniqueKey(r *read.LogRecord) string {
-	return string(message.Lookup(r.Properties, message.PropertyUniqueKey))
-}
-
 // findUnnamedCopies adds the retries and dead letters of a message without a unique key, which the index lacks.
 func (w *tracer) findUnnamedCopies(ctx context.Context, search *consumption.Search, r *read.LogRecord) error {
-	if uniqueKey(r) != "" {
+	if read.UniqueKey(r) != "" {
 		return nil
 	}
 	topics, err := w.dir.Topics()
@@ -102,7 +97,7 @@ func (w *tracer) findUnnamedCopies(ctx context.Context, search *consumption.Sear
 func (w *tracer) findResent(ctx context.Context) error {
 	indexOnly := find.Options{IndexOnly: true, Unpack: true}
 	for _, r := range slices.Clone(w.copies) {
-		key, home := uniqueKey(&r), string(r.Topic)
+		key, home := read.UniqueKey(&r), string(r.Topic)
 		needsSearch := key == "" || isDeadLetter(&r)
 		if r.Archive != "" || r.InBatch || !needsSearch {
 			continue

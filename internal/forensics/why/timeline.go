@@ -58,7 +58,7 @@ func Trace(ctx context.Context, d *read.Dir, id string, o TraceOptions, report f
 			return nil, err
 		}
 		t.addRecord(r, batch)
-		if unique := uniqueKey(r); unique != "" && !slices.Contains(ids, unique) {
+		if unique := read.UniqueKey(r); unique != "" && !slices.Contains(ids, unique) {
 			ids = append(ids, unique)
 		}
 		if !names.OfHalves(string(r.Topic)) {

@@ -205,7 +205,7 @@ func (w *tracer) locate(ctx context.Context) error {
 			return err
 		}
 		w.keep(&r)
-		unique = uniqueKey(&r)
+		unique = read.UniqueKey(&r)
 	}
 	if len(w.copies) == 0 {
 		return w.explainAbsence(ctx, looked)

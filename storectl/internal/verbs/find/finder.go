@@ -250,7 +250,7 @@ func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *read.Dir, limit
 		topic, _, _ := pending.Destination(r)
 		return f.named != nil || len(f.Topics) > 0 || !names.IsSystem(string(topic)) || string(topic) == names.BenchmarkTopic
 	}, func(r *read.LogRecord) error {
-		if id := uniqueKey(r); id != "" {
+		if id := read.UniqueKey(r); id != "" {
 			_, _, held := pending.Destination(r)
 			isCopy := held || names.OfGroup(r.Topic) || !r.SysFlag.Queued()
 			wasCopy, told := onlyCopies[id]
@@ -265,10 +265,6 @@ func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *read.Dir, limit
 		}
 		return tell(r)
 	})
-}
-
-func uniqueKey(r *read.LogRecord) string {
-	return string(message.Lookup(r.Properties, message.PropertyUniqueKey))
 }
 
 // recordAt yields the record at a physical offset, if there is one.

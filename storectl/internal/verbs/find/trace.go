@@ -168,7 +168,7 @@ func traceStore(a *cli.App, r *stores.Reading, chosen *finder, args []string, to
 		return chosen.eachMessage(ctx, a, d, limit, func(m *read.LogRecord) error {
 			id := m.ID()
 			if m.InBatch || id == "" {
-				id = cmp.Or(uniqueKey(m), id)
+				id = cmp.Or(read.UniqueKey(m), id)
 			}
 			if id != "" {
 				return printEvents(ctx, a, d, id, topic)
