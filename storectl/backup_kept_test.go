@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,6 +22,7 @@ func TestCopiesOfAStoreWithKeptFilesAnswerAsItDoes(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Abandon()) }()
 	for n := range 6 {
+		time.Sleep(2 * time.Millisecond) // so that its store time names each message
 		m := &message.Message{Topic: "Audit", QueueID: int32(n % 2), Body: fmt.Append(nil, "line", n)}
 		require.NoError(t, m.SetKeys(fmt.Sprint("k", n)))
 		_, err := s.Put(ctx, m)

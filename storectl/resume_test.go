@@ -170,7 +170,7 @@ func TestAnImportResumesOnlyWithTheSameInput(t *testing.T) {
 	dir, to := idleStore(t), newPath(t)
 	lines, log := exportedLines(t, dir), "--commitlog="+newPath(t)
 	args := func(lines ...string) []string { return append(importArgs(to, tempFile(t, lines...)), log) }
-	interruptAt(t, 300, args(lines...)...)
+	interruptAt(t, 2*len(lines)+300, args(lines...)...) // reading the input and its delays takes two steps for each line
 	_, err := rocketstore.Open(to, nil)
 	require.ErrorContains(t, err, "run the same import again")
 	for refusal, args := range map[string][]string{
@@ -189,8 +189,9 @@ func TestAnImportResumesOnlyWithTheSameInput(t *testing.T) {
 
 func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
 	t.Parallel()
-	input, to, whole := exportOf(t, idleStore(t)), newPath(t), newPath(t)
-	interruptAt(t, 300, importArgs(to, input)...)
+	dir := idleStore(t)
+	input, to, whole := exportOf(t, dir), newPath(t), newPath(t)
+	interruptAt(t, 2*len(exportedLines(t, dir))+300, importArgs(to, input)...)
 	h := planted.New(t, to)
 	h.Move(layout.Import+"/"+workdir.ResultFolder+"/commitlog", "commitlog")
 	_, _, errOut := call(t, importArgs(to, input)...)
