@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // retentionSettings returns the members' rule for deleting segments.
@@ -27,7 +28,7 @@ func (p *plan) retentionSettings() []string {
 }
 
 // writeAgedStore gives the group a store to grow from. The shortest age limit is an hour, so its messages are almost that
-// old: one expires each second. Timers wait between them, so the passes write kept files.
+// old: one expires each second. Timers and a job wait between them, so the passes write kept files.
 func (c *cluster) writeAgedStore(dir string) {
 	ctx, first := c.t.Context(), time.Now().Add(-time.Hour)
 	var clock atomic.Int64
@@ -40,6 +41,7 @@ func (c *cluster) writeAgedStore(dir string) {
 	c.must(err)
 	defer func() { c.must(s.Close(ctx)) }()
 	c.putKeys(s)
+	c.postponeJob(s)
 	timer := &message.Message{Topic: "Tomorrow", Body: []byte("it waits")}
 	timer.SetDeliverAt(time.Now().Add(24 * time.Hour))
 	for range agedTimers {
@@ -55,6 +57,19 @@ func (c *cluster) writeAgedStore(dir string) {
 
 const agedTimers = 20
 
+// postponeJob leaves one job that waits for a day.
+func (c *cluster) postponeJob(s *rocketstore.Store) {
+	ctx := c.t.Context()
+	_, err := s.Put(ctx, &message.Message{Topic: "Chores", Body: []byte("it waits")})
+	c.must(err)
+	q, err := workqueue.Open(s, "Chores", "crew", nil)
+	c.must(err)
+	jobs, err := q.Receive(ctx, 1)
+	c.must(err)
+	c.must(jobs[0].Retry(ctx, 24*time.Hour))
+	c.must(q.Close(ctx))
+}
+
 // stateFormatOfLastRelease lets the last release open the aged store, which has nothing that is newer.
 func (c *cluster) stateFormatOfLastRelease(dir string) {
 	name := filepath.Join(dir, layout.Marker)
@@ -64,15 +79,15 @@ func (c *cluster) stateFormatOfLastRelease(dir string) {
 	c.must(os.WriteFile(name, text, 0o600))
 }
 
-// checkAgedTimers demands that a stopped member still has the timers whose segments retention has deleted.
-func (l *load) checkAgedTimers(m *member) {
+// checkAgedWork demands that a stopped member still has the timers and the job whose segments retention has deleted.
+func (l *load) checkAgedWork(m *member) {
 	s, err := rocketstore.Open(m.dir, &rocketstore.Options{ReadOnly: true})
 	l.must(err)
 	defer func() { _ = s.Close(l.t.Context()) }()
 	kept, _ := filepath.Glob(filepath.Join(m.dir, "commitlog", "kept-*"))
 	l.logf("%v has %d kept files", m, len(kept))
-	if n := s.Stats().Timers; n != agedTimers {
-		l.failf("%v has %d timers, want %d", m, n, agedTimers)
+	if has := s.Stats(); has.Timers != agedTimers || has.Jobs != 1 {
+		l.failf("%v has %d timers and %d jobs, want %d and 1", m, has.Timers, has.Jobs, agedTimers)
 	}
 }
 

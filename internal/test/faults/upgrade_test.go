@@ -50,7 +50,7 @@ func (s *scene) upgrade() {
 	p := s.a.process.Load()
 	p.mayExit.Store(true)
 	s.await("the last release stops on an upgraded directory", func() bool { return closed(p.done) })
-	if line := s.a.lastLine(); !strings.Contains(line, "upgrade this member") {
+	if line := s.a.lastLine(); !strings.Contains(line, "upgrade this member") && !strings.Contains(line, "use a newer release") {
 		s.failf("%v has stopped without advice: %s", s.a, line)
 	}
 	s.joinWithOldRelease(s.a)

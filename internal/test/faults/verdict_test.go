@@ -71,7 +71,7 @@ func (l *load) stopAndCheckStores() {
 		}
 		l.checkKeys(m)
 		if l.retention {
-			l.checkAgedTimers(m)
+			l.checkAgedWork(m)
 		}
 	}
 	s, err := rocketstore.Open(order[0].dir, &rocketstore.Options{ReadOnly: true})
