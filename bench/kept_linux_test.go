@@ -116,7 +116,7 @@ func BenchmarkKeptRead(b *testing.B) {
 	require.NoError(b, s.Close(b.Context()))
 }
 
-// BenchmarkKeptPass times one writer's puts that wait for the disk, alone and then during a pass.
+// BenchmarkKeptPass times one writer's puts that wait for the disk during a pass, and then for as long again.
 func BenchmarkKeptPass(b *testing.B) {
 	onlyWideOrNamed(b)
 	var alone, during []time.Duration
@@ -126,10 +126,12 @@ func BenchmarkKeptPass(b *testing.B) {
 		fillAround(b, s, 400_000, 1000)
 		require.NoError(b, s.Close(b.Context()))
 		o := keptOptions()
-		o.Sync = rocketstore.SyncGroup
+		o.Sync, o.Retention = rocketstore.SyncGroup, rocketstore.Retention{} // the defaults
 		s = openKept(b, dir, o)
-		alone = append(alone, timePuts(b, s, func() { time.Sleep(3 * time.Second) })...)
+		began := time.Now()
 		during = append(during, timePuts(b, s, func() { keepAudit(b, s) })...)
+		took := time.Since(began)
+		alone = append(alone, timePuts(b, s, func() { time.Sleep(took) })...)
 		require.NoError(b, s.Close(b.Context()))
 	}
 	for name, times := range map[string][]time.Duration{"p99-alone-µs": alone, "p99-pass-µs": during} {

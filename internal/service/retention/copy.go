@@ -79,8 +79,8 @@ func (c *copier) writeAfterLast(ctx context.Context) (*kept.List, error) {
 // write makes one file of the step's live records and of those in some kept files. It returns the list with that file.
 func (c *copier) write(ctx context.Context, files []kept.File) (list *kept.List, _ error) {
 	fill := func(to io.Writer, number int64) error {
-		w := kept.NewWriter(to, number)
-		add := func(m *kept.Message) error { return errors.Join(ctx.Err(), w.Add(m)) }
+		w, pace := kept.NewWriter(to, number), c.newPace()
+		add := func(m *kept.Message) error { return errors.Join(w.Add(m), pace.after(ctx, len(m.Record))) }
 		for _, name := range c.sortedQueues() {
 			if err := c.eachKept(name, files, add); err != nil {
 				return err

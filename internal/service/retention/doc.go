@@ -23,7 +23,8 @@
 //
 // # A pass
 //
-// It goes in steps, each of which writes about a segment's worth at most; see pass.go. A step is safe to cut anywhere:
+// It goes in steps, each of which writes about a segment's worth at most; see pass.go. It rests while puts arrive; see pace.go.
+// A step is safe to cut anywhere:
 //
 //	                                          after a crash
 //	1. sync the log and the queues            nothing has changed
