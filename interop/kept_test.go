@@ -104,7 +104,7 @@ func TestRealBrokersLeaveKeptFilesAlone(t *testing.T) {
 			}
 			after := k.dataFiles()
 			for name, content := range before {
-				require.True(t, after[name] == content, "%s has changed", name)
+				require.Equal(t, content, after[name], "%s has changed", name)
 			}
 			k.withStore(func(store *rocketstore.Store) {
 				for topic, want := range k.served {

@@ -31,7 +31,8 @@ func (p *plan) newPace() *pace {
 
 // after follows the copy of some bytes.
 func (p *pace) after(ctx context.Context, bytes int) error {
-	if p.copied += int64(bytes); p.copied < p.next {
+	p.copied += int64(bytes)
+	if p.copied < p.next {
 		return ctx.Err()
 	}
 	const step = 10 * time.Millisecond
