@@ -112,7 +112,7 @@ func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
 		steps := countSteps(t, args(whole)...)
 		for how, stop := range map[string]func(*testing.T, int, ...string){"signal": interruptAt, "kill": killAt} {
 			t.Run(verb+" "+how, func(t *testing.T) {
-				for _, step := range []int{steps / 2, steps * 3 / 4} {
+				for _, step := range []int{steps * 3 / 4, steps * 7 / 8} { // an import reads its input twice before it writes
 					to := newPath(t)
 					stop(t, step, args(to)...)
 					use := []string{"check", to}

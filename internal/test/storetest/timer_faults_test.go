@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -120,7 +121,7 @@ func TestCancelTimerDoesNotCallAnUnreadableTimerAbsent(t *testing.T) {
 // drainEpoch is the time in ms at which a drainer's clock starts.
 const drainEpoch = 1_700_000_000_000
 
-// drainer is the task of a victim that delivers timers, while retention rolls the others.
+// drainer is the task of a victim that delivers timers, while retention copies the others into kept files.
 type drainer struct {
 	From, To int64 // its clock runs between them, in ms after drainEpoch
 	Keep     int64 // physical offset from which the log has deliveries that the test has not seen
@@ -156,7 +157,7 @@ func countTimers(s *rocketstore.Store) int64 {
 	}
 }
 
-func TestKilledStoreDeliversEachTimerOnceWhileRetentionRollsThem(t *testing.T) {
+func TestKilledStoreDeliversEachTimerOnceWhileRetentionKeepsThem(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	const total, kills = 30_000, 12
@@ -172,7 +173,7 @@ func TestKilledStoreDeliversEachTimerOnceWhileRetentionRollsThem(t *testing.T) {
 	_, d.Keep = s.Bounds()
 	require.NoError(t, s.Close(t.Context()))
 
-	arrived, rolled := int64(0), 0
+	arrived, hadKept := int64(0), false
 	collect := func() {
 		waiting := countTimers(s)
 		for r, err := range s.Messages("T", 0, arrived) {
@@ -180,10 +181,10 @@ func TestKilledStoreDeliversEachTimerOnceWhileRetentionRollsThem(t *testing.T) {
 			require.Equal(t, strconv.FormatInt(arrived, 10), string(r.Body))
 			require.Greater(t, r.StoreTimestamp, drainEpoch+arrived, "it is early")
 			arrived++
-			if message.Lookup(r.Properties, "TIMER_ROLL_TIMES") != nil {
-				rolled++
-			}
 		}
+		files, err := filepath.Glob(filepath.Join(v.Dir, "commitlog", "kept-*"))
+		require.NoError(t, err)
+		hadKept = hadKept || len(files) > 0
 		require.EqualValues(t, total, arrived+waiting, "%d wait", waiting)
 	}
 	for round := range int64(kills) {
@@ -198,8 +199,8 @@ func TestKilledStoreDeliversEachTimerOnceWhileRetentionRollsThem(t *testing.T) {
 			require.NoError(t, s.Abandon())
 		}
 	}
-	t.Logf("the victims delivered %d timers, %d of them rolled", arrived, rolled)
-	require.Positive(t, rolled)
+	t.Logf("the victims delivered %d timers", arrived)
+	require.True(t, hadKept)
 
 	d.From, d.To = total, total
 	s = open(t, v.Dir, v.options())

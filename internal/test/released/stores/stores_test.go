@@ -72,7 +72,7 @@ func TestAnEarlierStoreGetsTheNewestFormatAndACatalog(t *testing.T) {
 				require.NoError(t, err)
 				return string(marker)
 			}
-			require.Regexp(t, `(?s)"formatVersion": 8,.*"hasCatalog": false`, markerAfterClose(open(t, dir, o)))
+			require.Regexp(t, `(?s)"formatVersion": 9,.*"hasCatalog": false`, markerAfterClose(open(t, dir, o)))
 
 			s := open(t, dir, o)
 			want, _ := s.Queue(ordersTopic, 0)
@@ -86,7 +86,7 @@ func TestAnEarlierStoreGetsTheNewestFormatAndACatalog(t *testing.T) {
 			require.Contains(t, marker, `"hasCatalog": true`)
 			requireHealthy(t, dir)
 
-			require.NoError(t, os.WriteFile(markerFile, []byte(strings.Replace(marker, `Version": 8`, `Version": 99`, 1)), 0o600))
+			require.NoError(t, os.WriteFile(markerFile, []byte(strings.Replace(marker, `Version": 9`, `Version": 99`, 1)), 0o600))
 			_, err := rocketstore.Open(dir, o)
 			require.ErrorContains(t, err, "format version 99")
 		})
@@ -118,7 +118,7 @@ func TestATopicOfAnEarlierStoreBecomesCompacted(t *testing.T) {
 			require.NoError(t, s.Close(t.Context()))
 			marker, err := os.ReadFile(filepath.Join(dir, layout.Marker))
 			require.NoError(t, err)
-			require.Contains(t, string(marker), `"formatVersion": 8`)
+			require.Contains(t, string(marker), `"formatVersion": 9`)
 			require.Equal(t, want, bodies(open(t, dir, o)))
 		})
 	}
