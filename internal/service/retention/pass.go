@@ -285,7 +285,24 @@ func (r *Retainer) deleteSegment(ctx context.Context, run *expiry, f mappedfile.
 	r.engine.Reserve.Check() // before anything else takes the room
 	r.recordDeleted(run, names, f.Length)
 	run.segments += len(names)
+	r.raiseKeptQueues(run)
 	return len(names) > 0, err
+}
+
+// raiseKeptQueues follows the deletion of a segment. Other queues may wait for the end of the run, because a read there fails and
+// starts again later. Here it would find a single record that has stayed for a service, and a gap after it.
+func (r *Retainer) raiseKeptQueues(run *expiry) {
+	start, _ := r.files.Log.Bounds()
+	for name := range r.files.Kept.List().Queues {
+		q := r.files.Queues.Lookup(name.Topic, name.ID)
+		if q == nil {
+			continue
+		}
+		before, _ := r.store.InLog(q)
+		_ = q.SetMin(start) // trimDerived tries again, and reports a failure
+		after, _ := r.store.InLog(q)
+		run.Messages += r.store.Unarchived(q, before, after)
+	}
 }
 
 // explain records what has kept the segments before a physical offset, which were due.

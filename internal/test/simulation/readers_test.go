@@ -127,11 +127,11 @@ func (r reading) awaitsRemoval(rec *record) bool {
 	return !slices.ContainsFunc(applied, func(e entry) bool { return removes(e, rec) })
 }
 
-// awaitsMinimum reports whether consumers may still get a record that a pass has kept only for a service. The minimum of its queue
-// rises at the end of the run.
+// awaitsMinimum reports whether consumers may still get a record that a pass has kept only for a service. A fault may have kept
+// the minimum of its queue from rising.
 func (r reading) awaitsMinimum(rec *record, q queue) bool {
 	row, isKept := r.model.kept.rows[rowKey{q, rec.PhysicalOffset}]
-	return r.store == r.world.store && isKept && !row.served && (r.inDeletion() || !r.unharmed())
+	return r.store == r.world.store && isKept && !row.served && !r.unharmed()
 }
 
 func (r reading) queue(q queue, want []*record) {

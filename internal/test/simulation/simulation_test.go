@@ -250,6 +250,8 @@ var rareMeetings = map[uint64]string{
 	122856:    "the same for the last record of a segment, before any search for lost jobs",
 	123807:    "back pressure, and pending records that fill a tiny MaxBytes",
 	124027:    "the same",
+	7700187:   "a poll between two segments of a pass, in a queue with kept jobs",
+	7700216:   "the same for Tail",
 	91210187:  "erase blanks the last error of a job in its copy and in its marks",
 	610081:    "a cursor passes trimmed messages, and a skip then takes the record of the trim",
 	33000037:  "two large timers fill MaxBytes under back pressure",
