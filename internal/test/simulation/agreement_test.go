@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -105,6 +106,7 @@ func (w *world) keepForWays(cuts bool) {
 			(way.Name == "repair" || way.Name == "cut-back") && s.Cut < w.model.kept.list.Boundary, // it refuses, and names the remedy
 			(follows(&way) || way.Name == "member") && w.model.kept.list.Boundary > w.model.start,  // a copy completes an interrupted pass
 			follows(&way) && w.model.hasLost(isKeyed),                                              // the protocol carries only the commit log, where those bytes are gone
+			way.Name == "convert" && w.model.keepsOversizedJob(),                                   // it refuses, and names the remedy
 			way.Name == "why" && w.model.mayHaveTwinJobs():                                         // it counts messages
 			continue
 		}
@@ -117,6 +119,14 @@ func (w *world) keepForWays(cuts bool) {
 		}
 	}
 	w.comparisons = append(w.comparisons, c)
+}
+
+// keepsOversizedJob reports whether a message that is kept alone has no room for the properties of a retry.
+func (m *model) keepsOversizedJob() bool {
+	const added = 256
+	return slices.ContainsFunc(m.keptRecords(), func(r *record) bool {
+		return isMessage(r) && !m.serves(r) && len(r.Properties)+added > math.MaxInt16
+	})
 }
 
 // isTrimmedPastEnd reports whether a trim names an offset that a queue has forgotten, and has not given out again.
@@ -200,7 +210,7 @@ func (c *comparison) withoutSurvivors(got, want agreement.Facts) agreement.Facts
 			isOf := func(number int32) bool { return strings.Contains(word, fmt.Sprintf("#%d.", number)) }
 			return slices.ContainsFunc(c.survivors, isOf) && !slices.Contains(strings.Fields(want[name]), word)
 		}
-		if kind, _, _ := strings.Cut(name, " "); kind != "messages" && kind != "unread" {
+		if kind, _, _ := strings.Cut(name, " "); !slices.Contains([]string{"messages", "unread", "works"}, kind) {
 			continue
 		}
 		if got[name] = strings.Join(slices.DeleteFunc(strings.Fields(value), isAdded), " "); got[name] == "" {

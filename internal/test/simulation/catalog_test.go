@@ -33,6 +33,7 @@ func (w *world) trimAny() {
 }
 
 func (w *world) trim(q queue, before int64) {
+	w.hasTrimmed = true
 	e := entry{Kind: catalog.Trim, Name: q.topic, QueueID: q.id, Before: before}
 	w.removeMessages(e, func() error { return w.store.Trim(w.ctx, q.topic, q.id, before) })
 }

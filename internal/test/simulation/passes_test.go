@@ -58,7 +58,7 @@ func (w *world) watchPasses() {
 	w.disk.listing = func(old, next *kept.List) {
 		d := w.deletionNow()
 		w.later(func() {
-			if w.forbidsKept || w.isUniform {
+			if w.forbidsKept || w.isUniform && !w.hasTrimmed {
 				fail("the store has kept files: forbidden %t, uniform log %t", w.forbidsKept, w.isUniform)
 			}
 			w.model.commits = append(w.model.commits, w.licenceFor(d))

@@ -252,6 +252,7 @@ var rareMeetings = map[uint64]string{
 	124027:    "the same",
 	7700187:   "a poll between two segments of a pass, in a queue with kept jobs",
 	7700216:   "the same for Tail",
+	7700547:   "the last trims of a history with a uniform log",
 	91210187:  "erase blanks the last error of a job in its copy and in its marks",
 	610081:    "a cursor passes trimmed messages, and a skip then takes the record of the trim",
 	33000037:  "two large timers fill MaxBytes under back pressure",

@@ -48,6 +48,7 @@ type world struct {
 	usesLight     bool
 	forbidsKept   bool
 	isUniform     bool
+	hasTrimmed    bool // the end of a history trims a uniform log too
 	usesOrderKeys bool
 	holds         bool // the next life must be able to truncate
 

@@ -2,6 +2,7 @@ package convert
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,6 +36,9 @@ func (c *conversion) parkJobs(log *logWriter, add func(*message.Message) error) 
 			if r != nil {
 				j.Since, j.Deadline = cmp.Or(j.Since, r.StoreTimestamp), cmp.Or(j.Deadline, r.StoreTimestamp) // a backlog is due at once
 				err = c.park(gq, j, r, log, add)
+			}
+			if errors.Is(err, commitlog.ErrMessageIllegal) {
+				err = fmt.Errorf("its copy is too large (%w); finish or cancel that job, and convert again", err)
 			}
 			if r == nil || err != nil {
 				return fmt.Errorf("the job of %s at offset %d of %s/%d: %w", gq.Name, at, topic, gq.ID, cmp.Or(err, errDiffers))
