@@ -204,7 +204,10 @@ func TestKilledStoreDeliversEachTimerOnceWhileRetentionKeepsThem(t *testing.T) {
 
 	d.From, d.To = total, total
 	s = open(t, v.Dir, v.options())
-	require.Eventually(t, func() bool { return countTimers(s) == 0 }, time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool { // a delivery stops counting before its sync lets readers see it
+		q, _ := s.Queue("T", 0)
+		return countTimers(s) == 0 && q.Max >= total
+	}, time.Minute, 10*time.Millisecond)
 	collect()
 }
 
