@@ -21,8 +21,8 @@ func (r *Retainer) trimDerived(ctx context.Context, run *expiry) error {
 		var names []string
 		err := r.engine.Dispatch.RunTask(ctx, func() error {
 			for _, q := range batch {
-				gone, lost, err := r.trimQueue(q, start)
-				names, run.Messages = append(names, gone...), run.Messages+lost
+				gone, err := r.trimQueue(run, q, start)
+				names = append(names, gone...)
 				if err != nil {
 					return err
 				}
@@ -62,15 +62,23 @@ func (r *Retainer) trimDerived(ctx context.Context, run *expiry) error {
 	return nil
 }
 
-// trimQueue deletes a queue's files before the start of the log and raises its minimum. It returns the file names and
-// the number of queue offsets removed.
-func (r *Retainer) trimQueue(q *consumequeue.Queue, start int64) (names []string, gone int64, err error) {
+// trimQueue deletes a queue's files before the start of the log and raises its minimum. It returns the file names.
+func (r *Retainer) trimQueue(run *expiry, q *consumequeue.Queue, start int64) (names []string, err error) {
+	r.countLoss(run, q, func() {
+		names, err = q.DeleteBefore(start)
+		if err == nil {
+			err = q.SetMin(start)
+		}
+	})
+	return names, err
+}
+
+// countLoss calls raise, and adds to the result the messages of a queue that consumers lose by it.
+func (r *Retainer) countLoss(run *expiry, q *consumequeue.Queue, raise func()) {
 	before, _ := r.store.InLog(q)
-	if names, err = q.DeleteBefore(start); err == nil {
-		err = q.SetMin(start)
-	}
+	raise()
 	after, _ := r.store.InLog(q)
-	return names, r.store.Unarchived(q, before, after), err
+	run.Messages += r.store.Unarchived(q, before, after)
 }
 
 func (r *Retainer) indexLength() int64 {

@@ -294,14 +294,9 @@ func (r *Retainer) deleteSegment(ctx context.Context, run *expiry, f mappedfile.
 func (r *Retainer) raiseKeptQueues(run *expiry) {
 	start, _ := r.files.Log.Bounds()
 	for name := range r.files.Kept.List().Queues {
-		q := r.files.Queues.Lookup(name.Topic, name.ID)
-		if q == nil {
-			continue
+		if q := r.files.Queues.Lookup(name.Topic, name.ID); q != nil {
+			r.countLoss(run, q, func() { _ = q.SetMin(start) }) // trimDerived tries again, and reports a failure
 		}
-		before, _ := r.store.InLog(q)
-		_ = q.SetMin(start) // trimDerived tries again, and reports a failure
-		after, _ := r.store.InLog(q)
-		run.Messages += r.store.Unarchived(q, before, after)
 	}
 }
 
