@@ -405,8 +405,10 @@ func (c *checker) checkEmptyLog(ctx context.Context) {
 		})
 	} else if f, missing := c.dir.MissingLog(ctx); missing {
 		c.out.report(f)
-	} else if f, fragment := c.dir.MissingLogOrFragment(ctx); fragment {
-		f.Text = "the log is empty, but the other files are only a part of a store" + c.dir.MisplacedLogHint("")
-		c.out.report(f)
+	} else if c.dir.IsFragmentWithoutLog() {
+		c.out.report(finding.Finding{
+			Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir,
+			Text: "the log is empty, but the other files are only a part of a store" + c.dir.MisplacedLogHint(""),
+		})
 	}
 }

@@ -48,17 +48,23 @@ func (d *Dir) MissingLog(ctx context.Context) (finding.Finding, bool) {
 
 // MissingLogOrFragment is [Dir.MissingLog] that also knows a folder with only a few files of a store.
 func (d *Dir) MissingLogOrFragment(ctx context.Context) (finding.Finding, bool) {
-	if f, missing := d.MissingLog(ctx); missing || !lostlog.IsFragment(d.FS) {
+	if f, missing := d.MissingLog(ctx); missing || !d.IsFragmentWithoutLog() {
 		return f, missing
-	}
-	// The log is listed last, because a running broker may store its first message meanwhile.
-	if segments, _, err := d.Segments(finding.Ignore); err != nil || len(segments) > 0 {
-		return finding.Finding{}, false
 	}
 	return finding.Finding{
 		Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir,
 		Text: "the log is missing (it has no segment), but the other files are only a part of a store; copy it again, or name its directory with --commitlog",
 	}, true
+}
+
+// IsFragmentWithoutLog reports whether the log has no segment, and the other files are only a part of a store.
+func (d *Dir) IsFragmentWithoutLog() bool {
+	if !lostlog.IsFragment(d.FS) {
+		return false
+	}
+	// The log is listed last, because a running broker may store its first message meanwhile.
+	segments, _, err := d.Segments(finding.Ignore)
+	return err == nil && len(segments) == 0
 }
 
 // beginsWithData reports whether a segment starts with bytes other than zeros, or cannot be read.
