@@ -167,7 +167,7 @@ func TestAnImportIntoABrokerThatIsStoppedGoesOnFromItsCursor(t *testing.T) {
 	stops := 0
 	for status := cli.StatusTrouble; status != cli.StatusFine; stops++ {
 		require.Less(t, stops, 20)
-		ctx := newCountdown(t.Context(), 700+300) // reading the input takes a step for each message
+		ctx := newCountdown(t.Context(), 300)
 		var out, problems bytes.Buffer
 		status = run(ctx, []string{"import", "-n", ns, input, "--cursor", cursor, "--json"}, &out, &problems)
 		if status != cli.StatusFine {

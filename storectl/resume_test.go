@@ -112,7 +112,7 @@ func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
 		steps := countSteps(t, args(whole)...)
 		for how, stop := range map[string]func(*testing.T, int, ...string){"signal": interruptAt, "kill": killAt} {
 			t.Run(verb+" "+how, func(t *testing.T) {
-				for _, step := range []int{steps * 3 / 4, steps * 7 / 8} { // an import reads its input twice before it writes
+				for _, step := range []int{steps / 2, steps * 3 / 4} {
 					to := newPath(t)
 					stop(t, step, args(to)...)
 					use := []string{"check", to}
@@ -170,7 +170,7 @@ func TestAnImportResumesOnlyWithTheSameInput(t *testing.T) {
 	dir, to := idleStore(t), newPath(t)
 	lines, log := exportedLines(t, dir), "--commitlog="+newPath(t)
 	args := func(lines ...string) []string { return append(importArgs(to, tempFile(t, lines...)), log) }
-	interruptAt(t, 2*len(lines)+300, args(lines...)...) // reading the input and its delays takes two steps for each line
+	interruptAt(t, 300, args(lines...)...)
 	_, err := rocketstore.Open(to, nil)
 	require.ErrorContains(t, err, "run the same import again")
 	for refusal, args := range map[string][]string{
@@ -189,9 +189,8 @@ func TestAnImportResumesOnlyWithTheSameInput(t *testing.T) {
 
 func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
 	t.Parallel()
-	dir := idleStore(t)
-	input, to, whole := exportOf(t, dir), newPath(t), newPath(t)
-	interruptAt(t, 2*len(exportedLines(t, dir))+300, importArgs(to, input)...)
+	input, to, whole := exportOf(t, idleStore(t)), newPath(t), newPath(t)
+	interruptAt(t, 300, importArgs(to, input)...)
 	h := planted.New(t, to)
 	h.Move(layout.Import+"/"+workdir.ResultFolder+"/commitlog", "commitlog")
 	_, _, errOut := call(t, importArgs(to, input)...)

@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"cmp"
 	"context"
 	"sync"
 
@@ -64,7 +63,12 @@ type delayedPlace struct {
 func (d *delaySource) walk(ctx context.Context, visit func(*commitlog.Record)) error {
 	var placed commitlog.Record
 	for r, err := range d.spool.All() {
-		if err = cmp.Or(ctx.Err(), err); err != nil {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		default:
+		}
+		if err != nil {
 			return err
 		}
 		order := placed.PhysicalOffset + 1

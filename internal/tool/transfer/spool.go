@@ -124,7 +124,12 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 	var end, physical, queueOffset int64
 	logged := map[names.Queue]loggedPlace{} // of the last record that has a physical offset
 	for r, err := range readWithState(in, s.state.add) {
-		if err = cmp.Or(ctx.Err(), err); err != nil {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		default:
+		}
+		if err != nil {
 			return err
 		}
 		b = append(binary.BigEndian.AppendUint64(b[:0], uint64(r.Number)), 0)
