@@ -123,7 +123,7 @@ func (d *Dir) identify(marker ownfile.Marker) error {
 	if err != nil {
 		return err
 	}
-	deriver, release, err := d.dir.Deriver("", func(finding.Finding) {})
+	deriver, release, err := d.dir.Deriver("", finding.Ignore)
 	if err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func (x *Exporter) readDelays(ctx context.Context) {
 	var saved config.DelayOffsets
 	_, _ = config.Load(mappedfile.IOFS(x.dir.FS), &saved) // without it, import finds the delivered copies
 	x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
-	if deriver, release, err := x.dir.Deriver("", func(finding.Finding) {}); err == nil { // else import assumes the default levels
+	if deriver, release, err := x.dir.Deriver("", finding.Ignore); err == nil { // else import assumes the default levels
 		x.levels = deriver.Levels
 		release()
 	}
@@ -284,13 +284,13 @@ func (x *Exporter) queueEnds(e catalog.Entry) (trims []catalog.Entry) {
 // writeOutlived makes records for the entries whose own records are gone: retention, damage or a cut has taken them.
 func (x *Exporter) writeOutlived(ctx context.Context) error {
 	var first read.LogRecord
-	for r, err := range x.dir.Log(ctx, read.LogRange{}, func(finding.Finding) {}) {
+	for r, err := range x.dir.Log(ctx, read.LogRange{}, finding.Ignore) {
 		if err == nil && r.Damaged == "" { // the export itself reports the others
 			first = r
 			break
 		}
 	}
-	for r, err := range find.WithArchived(ctx, x.dir, nil, find.ArchiveOptions{ByTime: true, OlderOnly: true}, func(finding.Finding) {}) {
+	for r, err := range find.WithArchived(ctx, x.dir, nil, find.ArchiveOptions{ByTime: true, OlderOnly: true}, finding.Ignore) {
 		if err == nil { // import places archived messages by their time, and these entries do not concern them
 			first.StoreTimestamp = min(first.StoreTimestamp, r.StoreTimestamp)
 			break
@@ -300,7 +300,7 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 	for _, e := range slices.AppendSeq(x.removals.Removals(), x.removals.Values("")) {
 		gone := e.At < max(first.PhysicalOffset, x.removals.LogStart)
 		if !gone && !e.IsRemoval() {
-			r, ok, err := x.dir.RecordAt(e.At, func(finding.Finding) {})
+			r, ok, err := x.dir.RecordAt(e.At, finding.Ignore)
 			if err != nil {
 				return err
 			}

@@ -87,7 +87,7 @@ func (s *sampler) readProgress(ctx context.Context) (*config.ConsumerOffsets, *r
 	offsets := &config.ConsumerOffsets{}
 	_, loadErr := config.Load(mappedfile.IOFS(s.dir.FS), offsets)
 	batchErr := s.dir.ApplyBatchOffsets(ctx, offsets)
-	removals, err := removal.ReadCatalog(ctx, s.dir, func(finding.Finding) {})
+	removals, err := removal.ReadCatalog(ctx, s.dir, finding.Ignore)
 	return offsets, removals, errors.Join(loadErr, batchErr, err)
 }
 

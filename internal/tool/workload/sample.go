@@ -45,7 +45,7 @@ func Sample(ctx context.Context, d *read.Dir) (p *Profile, notes []string, err e
 
 func sample(ctx context.Context, d *read.Dir, window int64) (_ *Profile, notes []string, err error) {
 	s := &sampler{dir: d, window: window, topics: map[string]*topicCount{}}
-	if s.segments, _, err = d.Segments(func(finding.Finding) {}); err != nil {
+	if s.segments, _, err = d.Segments(finding.Ignore); err != nil {
 		return nil, nil, err
 	}
 	s.readLog(ctx)
