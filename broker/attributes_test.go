@@ -15,7 +15,7 @@ import (
 func TestATopicKeepsItsMessagesForItsReserveTime(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		for _, restarts := range []bool{false, true} {
-			inAgingWorld(t, dialect, "fileReservedTime=72", func(p *peer) {
+			inAgingWorld(t, dialect, "fileReservedTime=72 reserveTimeEnable=true", func(p *peer) {
 				w := p.w
 				for topic, later := range map[string]string{"Short": "", "Removed": "-reserve.time", "Unset": "+reserve.time=-1", "Longer": "+reserve.time=72"} {
 					p.expect(remoting.Success, creation(topic, "+reserve.time=24"))
@@ -40,8 +40,23 @@ func TestATopicKeepsItsMessagesForItsReserveTime(t *testing.T) {
 	}
 }
 
+func TestReserveTimeRemovesNothingUnlessASettingAsks(t *testing.T) {
+	inAgingWorld(t, "5.3", "fileReservedTime=72", func(p *peer) {
+		w := p.w
+		p.expect(remoting.Success, creation("Short", "+reserve.time=1"))
+		p.expect(remoting.Success, creation("Long", "+reserve.time=100"))
+		p.set("fileReservedTime=48")
+		p.puts("Short", "old")
+		w.skip(2 * time.Hour)
+		w.stop()
+		w.start()
+		w.skip(time.Hour)
+		require.Len(w.t, w.bodiesAfter(0, "Short"), 1)
+	})
+}
+
 func TestAnAttributeOfATopicThatCannotHoldIsRefused(t *testing.T) {
-	inAgingWorld(t, "5.3", "fileReservedTime=48", func(p *peer) {
+	inAgingWorld(t, "5.3", "fileReservedTime=48 reserveTimeEnable=true", func(p *peer) {
 		for attributes, want := range map[string]string{
 			"+reserve.time=49":                           "fileReservedTime=48",
 			"+reserve.time=0":                            "want 1 to",

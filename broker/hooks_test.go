@@ -126,7 +126,7 @@ func TestRetentionFollowsTheOriginalsProperties(t *testing.T) {
 	r := o.Store.Retention
 	require.Equal(t, 48*time.Hour, r.MaxAge)
 	require.InDelta(t, 0.7, r.DiskRatio, 1e-9)
-	require.InDelta(t, 1, r.ForceRatio, 1e-9)
+	require.Zero(t, r.ForceRatio)
 	require.Equal(t, 200*time.Millisecond, r.Interval)
 	require.Equal(t, 20*time.Second, r.Every)
 	require.Equal(t, 3, r.FilesPerRound)

@@ -40,6 +40,7 @@ func startGuardedSet(t *testing.T) *guardedSet {
 		o, _ := guarded(t)
 		o.Dir, o.Store.FS, o.Peers, o.Self, o.ConfigFile = t.TempDir(), nil, peers, self, filepath.Join(t.TempDir(), "broker.conf")
 		o.HAProtection, o.ElectionTimeout = secret, 300*time.Millisecond
+		o.Tuning().ReserveTime = true
 		g.options[self] = &o
 		g.start(self)
 	}

@@ -36,6 +36,5 @@ func (o *Options) Properties() (string, error) {
 		memberErr = d.takeOwnAddress(context.Background())
 	}
 	d, errs := d.filled()
-	fillRatios(&d.Store.Retention)
 	return properties.PrintFile(&d, supportedSettings()), optionsError(append(errs, memberErr))
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"errors"
 	"strconv"
 	"time"
 
@@ -9,9 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 )
 
-// RocketMQ's disk ratios for deleting expired files, deleting any files, and refusing puts.
+// RocketMQ's disk ratios for deleting by force, and for refusing puts.
 const (
-	diskRatio   = 0.75
 	forceRatio  = 0.85
 	refuseRatio = 0.90
 )
@@ -19,7 +19,6 @@ const (
 // retention returns the rules for the store.
 func (o *Options) retention() rocketstore.Retention {
 	r := o.Store.Retention
-	fillRatios(&r)
 	o.disk.apply(&r)
 	return r
 }
@@ -49,16 +48,6 @@ func maxAgeSetting() setting {
 	}}
 }
 
-// fillRatios fills in RocketMQ's defaults if any disk ratio is set. No default is lower than the preceding ratio.
-func fillRatios(r *rocketstore.Retention) {
-	if r.DiskRatio == 0 && r.ForceRatio == 0 && r.RefuseRatio == 0 {
-		return
-	}
-	r.DiskRatio = cmp.Or(r.DiskRatio, diskRatio)
-	r.ForceRatio = cmp.Or(r.ForceRatio, max(forceRatio, r.DiskRatio))
-	r.RefuseRatio = cmp.Or(r.RefuseRatio, max(refuseRatio, r.ForceRatio))
-}
-
 // keepUnconsumedSetting returns keepUnconsumed. An empty value leaves the rule to the store's marker, if storectl runs the broker.
 func keepUnconsumedSetting() setting {
 	return setting{Name: "keepUnconsumed", Get: func(o *Options) string {
@@ -75,14 +64,37 @@ func keepUnconsumedSetting() setting {
 	}}
 }
 
-// diskSettings holds the settings that adjust the disk ratios. Unlike the store, RocketMQ accepts ratios in any order.
-type diskSettings struct {
-	force, refuse float64 // diskSpaceCleanForciblyRatio, diskSpaceWarningLevelRatio
-	keepUnexpired bool    // cleanFileForciblyEnable=false
+// forceSetting returns cleanFileForciblyEnable. An empty value leaves force to diskSpaceCleanForciblyRatio.
+func forceSetting() setting {
+	return setting{Name: "cleanFileForciblyEnable", Get: func(o *Options) string {
+		if !o.disk.asksForce && !o.disk.keepUnexpired {
+			return ""
+		}
+		return strconv.FormatBool(o.disk.asksForce)
+	}, Set: func(o *Options, v string) error {
+		force, err := properties.ParseSwitch(v)
+		if err != nil {
+			return errors.New("allowed: true, false")
+		}
+		o.disk.asksForce, o.disk.keepUnexpired = force, !force && v != ""
+		return nil
+	}}
 }
 
-// apply changes r. Each ratio also starts the milder measures, so the result is in ascending order.
+// diskSettings holds the settings that adjust the disk ratios. Unlike the store, RocketMQ accepts ratios in any order.
+type diskSettings struct {
+	force, refuse            float64 // diskSpaceCleanForciblyRatio, diskSpaceWarningLevelRatio
+	asksForce, keepUnexpired bool    // cleanFileForciblyEnable is true, or false
+}
+
+// apply changes r. A ratio that deletes also brings RocketMQ's ratio for refusing puts. No ratio implies one that deletes.
 func (d diskSettings) apply(r *rocketstore.Retention) {
+	if r.DiskRatio > 0 && d.asksForce {
+		r.ForceRatio = cmp.Or(r.ForceRatio, max(forceRatio, r.DiskRatio))
+	}
+	if r.DiskRatio > 0 || r.ForceRatio > 0 {
+		r.RefuseRatio = cmp.Or(r.RefuseRatio, max(refuseRatio, r.DiskRatio, r.ForceRatio))
+	}
 	if d == (diskSettings{}) {
 		return
 	}
@@ -92,7 +104,7 @@ func (d diskSettings) apply(r *rocketstore.Retention) {
 	}
 	r.RefuseRatio = cmp.Or(d.refuse, r.RefuseRatio)
 	r.ForceRatio = min(r.ForceRatio, cmp.Or(r.RefuseRatio, 1))
-	r.DiskRatio = min(r.DiskRatio, r.ForceRatio)
+	r.DiskRatio = min(r.DiskRatio, cmp.Or(r.ForceRatio, r.RefuseRatio))
 	if d.keepUnexpired {
 		r.ForceRatio = 0
 		if r.MaxAge == 0 { // without an age, DiskRatio would delete any segment

@@ -202,7 +202,7 @@ func TestTheConfigurationShowsTheValuesInForce(t *testing.T) {
 			p.shows(want + " cleanResourceInterval=10000 deleteFileBatchMax=10 deleteCommitLogFilesInterval=100 fileReservedTime=")
 			p.shows("maxDelayTimeMills=86400000")
 			p.set("timerMaxDelaySec=2592000\ndiskMaxUsedSpaceRatio=88")
-			p.shows("maxDelayTimeMills=2592000000 diskSpaceCleanForciblyRatio=88 diskSpaceWarningLevelRatio=90")
+			p.shows("maxDelayTimeMills=2592000000 cleanFileForciblyEnable=false diskSpaceCleanForciblyRatio=0 diskSpaceWarningLevelRatio=90")
 			all := p.body(remoting.GetBrokerConfig)
 			require.NotRegexp(p.w.t, "haTLSDir|memberElection", all)
 			p.set(all)

@@ -70,6 +70,9 @@ func (b *Broker) inForce() *Options {
 	rules := b.store.Retention()
 	rules.FilesPerRound, rules.Interval = (*retention.Rules)(&rules).Pace()
 	o.disk.force, o.disk.refuse, o.keepNamed = rules.ForceRatio, rules.RefuseRatio, true
+	forces := rules.ForceRatio > 0 && rules.ForceRatio < 1
+	o.disk.asksForce = o.disk.asksForce || forces
+	o.disk.keepUnexpired = !o.disk.asksForce
 	s.Retention = rules
 	return o
 }

@@ -241,9 +241,8 @@ func storeSettings() []setting {
 		properties.Live(percent("diskMaxUsedSpaceRatio", func(o *Options) *float64 { return &o.Store.Retention.DiskRatio })),
 		percent("diskSpaceCleanForciblyRatio", func(o *Options) *float64 { return &o.disk.force }),
 		percent("diskSpaceWarningLevelRatio", func(o *Options) *float64 { return &o.disk.refuse }),
-		{Name: "cleanFileForciblyEnable", Get: func(o *Options) string {
-			return strconv.FormatBool(o.Store.Retention.ForceRatio != 1 && !o.disk.keepUnexpired)
-		}, Set: setForce},
+		forceSetting(),
+		properties.Bool("reserveTimeEnable", false, func(o *Options) *bool { return &o.tuning.ReserveTime }),
 		properties.Time("deleteCommitLogFilesInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Interval }),
 		properties.Time("cleanResourceInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Every }),
 		keepUnconsumedSetting(),
@@ -363,19 +362,6 @@ func percent(name string, field func(*Options) *float64) setting {
 		*field(o) = float64(n) / 100
 		return nil
 	}}
-}
-
-// setForce reads whether a nearly full disk also deletes messages that have not expired.
-func setForce(o *Options, v string) error {
-	force, err := strconv.ParseBool(strings.ToLower(v))
-	if err != nil {
-		return errors.New("allowed: true, false")
-	}
-	o.Store.Retention.ForceRatio, o.disk.keepUnexpired = 0, !force
-	if !force {
-		o.Store.Retention.ForceRatio = 1
-	}
-	return nil
 }
 
 // hoursSetting returns deleteWhen, a list of hours of the day.

@@ -70,14 +70,27 @@ func TestDiskSettingsWorkInAnyOrderAndDeleteNothingUnasked(t *testing.T) {
 	const defaults = " diskSpaceCleanForciblyRatio=85 diskSpaceWarningLevelRatio=90"
 	for list, want := range map[string][]float64{
 		"diskSpaceWarningLevelRatio=0.98":                             {0, 0, .98},
-		"cleanFileForciblyEnable=false":                               {0, 0, 1},
+		"cleanFileForciblyEnable=false":                               {0, 0, 0},
+		"cleanFileForciblyEnable=true":                                {0, 0, 0},
+		"diskMaxUsedSpaceRatio=75":                                    {.75, 0, .9},
+		"diskMaxUsedSpaceRatio=95":                                    {.95, 0, .95},
+		"diskMaxUsedSpaceRatio=75 diskSpaceWarningLevelRatio=70":      {.7, 0, .7},
+		"diskMaxUsedSpaceRatio=75 cleanFileForciblyEnable=true":       {.75, .85, .9},
 		"diskMaxUsedSpaceRatio=88" + defaults:                         {.85, .85, .9},
-		"cleanFileForciblyEnable=false fileReservedTime=1" + defaults: {.75, 0, .9},
+		"cleanFileForciblyEnable=false fileReservedTime=1" + defaults: {0, 0, .9},
 		"diskMaxUsedSpaceRatio=70 diskSpaceCleanForciblyRatio=95":     {.7, .95, .95},
 	} {
 		inWorld(t, withSettings(t, small("4.9"), list), func(t *testing.T, w *world) {
 			require.InDeltaSlice(t, want, w.broker.DiskRatios(), 1e-9, list)
 		})
+	}
+}
+
+func TestNoRatioOfTheStoreImpliesOneThatDeletes(t *testing.T) {
+	for given, want := range map[[3]float64][]float64{{.75, 0, 0}: {.75, 0, .9}, {0, .8, 0}: {0, .8, .9}, {0, 0, .95}: {0, 0, .95}} {
+		o := small("4.9")
+		o.Store.Retention.DiskRatio, o.Store.Retention.ForceRatio, o.Store.Retention.RefuseRatio = given[0], given[1], given[2]
+		inWorld(t, o, func(t *testing.T, w *world) { require.InDeltaSlice(t, want, w.broker.DiskRatios(), 1e-9, given) })
 	}
 }
 

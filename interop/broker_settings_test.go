@@ -27,6 +27,8 @@ func TestMqadminChangesSettingsAndAttributes(t *testing.T) {
 	var ahead atomic.Int64
 	ns, file := startOurs(t, namesrv.Options{}), filepath.Join(t.TempDir(), "broker.conf")
 	o := broker.Options{Name: "broker-ours", Port: 10921, NameServers: []string{ns.addr}, Dir: t.TempDir(), ConfigFile: file}
+	_, err := o.SetProperties("reserveTimeEnable=true")
+	require.NoError(t, err)
 	o.Store.Dialect, o.Store.Now = "5.3", func() int64 { return time.Now().UnixMilli() + ahead.Load() }
 	store := startOurBroker(t, o).broker.Store()
 	tool := &mqadmin{t, wire55().startJava(t, t.TempDir(), true, "rocketstore.interop.ToolDriver", ns.addr), ns.addr}

@@ -33,6 +33,7 @@ type Settings struct {
 	MaxTopics, MaxGroups          int
 	NoClusterTopic, NoBrokerTopic bool // disable the topics named after the cluster and the broker
 	NoCompaction                  bool
+	ReserveTime                   bool // the attribute reserve.time removes messages
 	NoTrace                       bool // reported to producers, as is Region
 	TraceTopicName, Region        string
 

@@ -20,7 +20,7 @@ func (c *Topics) checkAttributes(t *meta.TopicSpec) error {
 	age := changes.Age()
 	compacted, _ := changes.Policy()
 	switch {
-	case age == 0:
+	case age == 0, !c.settings().ReserveTime:
 		return nil
 	case compacted || c.isCompacted(t.Name):
 		return refusal.Invalid.Errorf("topic %s is compacted, and keeps its last values at any age: leave %s out", t.Name, meta.AgeAttribute)
@@ -40,6 +40,9 @@ func checkAge(topic string, age, ofLog time.Duration) error {
 
 // CheckLogAge refuses an age of the log that is below that of a topic.
 func (c *Core) CheckLogAge(ofLog time.Duration) error {
+	if !c.settings().ReserveTime {
+		return nil
+	}
 	ages := c.topics.Ages()
 	for _, topic := range slices.Sorted(maps.Keys(ages)) {
 		if err := checkAge(topic, ages[topic], ofLog); err != nil {
@@ -52,6 +55,10 @@ func (c *Core) CheckLogAge(ofLog time.Duration) error {
 // followAges makes retention obey the ages of topics from now on. A broker without any has no such rule, so retention stays idle.
 // The caller holds the turn to configure.
 func (c *state) followAges(ctx context.Context) error {
+	if !c.settings().ReserveTime {
+		c.log.Warn("the attribute " + meta.AgeAttribute + " of a topic removes nothing, as in RocketMQ: to obey it, set reserveTimeEnable=true")
+		return nil
+	}
 	rules := c.store.Retention()
 	rules.TopicAge = c.ageOf
 	return c.store.SetRetention(ctx, rules)
@@ -71,11 +78,9 @@ func (c *state) ageOf(topic string) time.Duration {
 
 // resumeAges gives a store the ages that the table has at the start.
 func (c *Core) resumeAges(ctx context.Context) error {
-	ages := c.topics.Ages()
-	if len(ages) == 0 {
+	if len(c.topics.Ages()) == 0 {
 		return nil
 	}
-	c.log.Info("retention removes the old messages of the topics with "+meta.AgeAttribute, "topics", len(ages))
 	if err := c.CheckLogAge(c.store.Retention().MaxAge); err != nil {
 		c.log.Warn("a topic loses its messages early", "err", err)
 	}
