@@ -19,11 +19,13 @@ import (
 //
 // It stops where a copy would free too little, and logs that once if something is owed there. Only ForceRatio overrides this.
 type Retention struct {
-	// MaxAge is how long a segment is kept after the store time of its youngest record, whatever the date of the file.
-	// 0 means no limit. Java: fileReservedTime, 72 h.
+	// MaxAge is how long a message is kept, by its store time. 0 means no limit. A segment goes once its youngest record has that age.
+	// A quiet store begins a new segment once the first record has it, so no message stays much longer than twice MaxAge.
+	// A store with a backup, live copies or a broker group trims the old messages of its last segment instead. So does one whose limit
+	// on size has no room for another segment. Java: fileReservedTime, 72 h.
 	MaxAge time.Duration
-	// Hours are the hours of the day, 0 to 23, in which MaxAge applies. Default 4 o'clock; see [EveryHour].
-	// On a full disk it applies at any hour. Java: deleteWhen.
+	// Hours are the hours of the day, 0 to 23, in which MaxAge applies. Default: every hour. What is overdue by a day goes at
+	// any hour, and so does all that is due on a full disk. Java: deleteWhen, 4 o'clock.
 	Hours []int
 	// Location is the time zone of Hours. Default time.Local.
 	Location *time.Location
@@ -35,8 +37,8 @@ type Retention struct {
 	// No put is refused while timers, jobs, ids, values, compacted topics and the files of queues take at most a third of it, unless
 	// something that cannot be copied holds the oldest segment. [Store.Err] names that.
 	//
-	// A new store chooses the sizes of its files to fit, unless the options give them. A segment then has up to a sixteenth of
-	// the limit, and a message must fit into one. Open refuses a limit that the sizes cannot meet, and names the smallest.
+	// A new store chooses the sizes of its files to fit the limit and its volume, unless the options give them. A segment then has up to
+	// a sixteenth of the limit, and a message must fit into one. Open refuses a limit that the sizes cannot meet, and names the smallest.
 	MaxDisk int64
 
 	// TopicAge returns how long a topic keeps its messages, or 0 for no limit of its own. Each round trims older messages as
@@ -73,8 +75,8 @@ type Retention struct {
 	// Usage returns how full the log's disk is. Default: mappedfile.FolderUsage. It runs under locks, so it must not call the store.
 	Usage func() (mappedfile.Usage, error)
 
-	// Every is the time between two rounds; the first comes a minute after the store is opened. Default 10 s.
-	// Java: cleanResourceInterval.
+	// Every is the time between two rounds; the first comes a second after Open, or after a minute with live copies or no rule.
+	// If a store closes sooner, Close applies the ages. Default 10 s. Java: cleanResourceInterval.
 	Every time.Duration
 	// FilesPerRound limits the segments that one round deletes. Default 10. Java: deleteFileBatchMax.
 	FilesPerRound int
@@ -90,7 +92,7 @@ type Retention struct {
 	OnDelete func(names []string)
 }
 
-// EveryHour returns all hours of the day, for [Retention].Hours.
+// EveryHour returns all hours of the day, which is the default of [Retention].Hours.
 func EveryHour() []int {
 	hours := make([]int, 24)
 	for h := range hours {

@@ -68,6 +68,8 @@ func (s *Store) Checkpoint(ctx context.Context) error { return s.core().Checkpoi
 // Close does all that even if ctx has ended, so a program may pass the context that SIGTERM has cancelled. It then gives up after five
 // seconds without progress, with an error that matches that of ctx. The store goes on closing, and keeps the lock until it is done.
 //
+// If [Retention] has had no round yet, Close first deletes old messages, for up to about half a second.
+//
 // With [Options].Backup it also uploads the rest, for at most 20 seconds. A failed upload is logged, and is not an error of Close.
 func (s *Store) Close(ctx context.Context) error { return s.core().Close(ctx) }
 

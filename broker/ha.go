@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/remote"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/network"
@@ -82,6 +83,7 @@ func listenHA(ctx context.Context, o *Options) net.Listener {
 
 // serveHA feeds the followers that connect to l, until the broker stops.
 func (b *Broker) serveHA(l net.Listener) {
+	(*assembly.Store)(b.store).Retention().Readers.Expected.Store(true)
 	b.opts.Logger.Info("HA port listening", "addr", l.Addr().String(), "protected", b.opts.haKeys != nil)
 	b.tasks.Go(func() {
 		<-b.ctx.Done()

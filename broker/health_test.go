@@ -143,7 +143,7 @@ func TestBrokerStartsOnAFullDiskServesAndMakesRoom(t *testing.T) {
 				o, body := small(line), strings.Repeat("x", 10_000)
 				o.Store.SegmentSize, o.Store.Sparse = 128<<10, false
 				killOnFullDisk(t, o.Store, body)
-				o.Store.Retention = rocketstore.Retention{MaxAge: time.Minute, Hours: rocketstore.EveryHour()}
+				o.Store.Retention = rocketstore.Retention{MaxAge: time.Minute, Hours: []int{4}, Location: time.UTC} // now only while it is full
 				w := newWorld(t, o)
 				p := w.peer()
 				p.beat(heartbeat("client", "Newcomers", "CLUSTERING", 1, "T", "*"))

@@ -74,8 +74,8 @@ func sendingEffects() map[string]effect {
 		"recallMessageEnable":               {"false", "", refusesRecall},
 		"allowRecallWhenBrokerNotWriteable": {"false", "brokerPermission=4", refusesRecall},
 		"fileReservedTime":                  {"3", "", deletesWithin(4 * time.Hour)},
-		"deleteWhen":                        {"02;07", "fileReservedTime=1", deletesWithin(2 * time.Hour)},
-		"diskMaxUsedSpaceRatio":             {"40", "fileReservedTime=1", deletesWithin(2 * time.Hour)},
+		"deleteWhen":                        {"02;07", "fileReservedTime=1 deleteWhen=04", deletesWithin(2 * time.Hour)},
+		"diskMaxUsedSpaceRatio":             {"40", "fileReservedTime=1 deleteWhen=04", deletesWithin(2 * time.Hour)},
 
 		"maxDelayTimeMills": {"172800000", "", func(p *peer) bool { return p.w.broker.GRPCDelay() == 48*time.Hour }},
 		"traceOn":           {"false", "", func(p *peer) bool { return p.send(sendOf("T", "x")).Fields.Get("TRACE_ON") == "false" }},

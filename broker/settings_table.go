@@ -364,11 +364,11 @@ func percent(name string, field func(*Options) *float64) setting {
 	}}
 }
 
-// hoursSetting returns deleteWhen, a list of hours of the day.
+// hoursSetting returns deleteWhen, a list of hours of the day. An empty list means every hour.
 func hoursSetting() setting {
 	format := func(hour int) string { return fmt.Sprintf("%02d", hour) }
 	hours := list("deleteWhen", ";", format, parseHour, func(o *Options) *[]int { return &o.Store.Retention.Hours })
-	return properties.Live(printedAs("04", func(o *Options) bool { return len(o.Store.Retention.Hours) == 0 }, hours))
+	return properties.Live(hours)
 }
 
 func parseHour(word string) (int, error) {

@@ -54,6 +54,9 @@ func (s *Store) close(caller context.Context) error {
 	if !s.Mode().OnlyReads() {
 		s.dispatch.SetLimit(NoDispatchLimit)
 	}
+	if s.Mode() == Writer && s.stop != nil && !s.closed.Load() {
+		s.retention.CatchUp(ctx)
+	}
 	unrecorded := s.jobs.Close(ctx)
 	if s.closed.Swap(true) {
 		return nil

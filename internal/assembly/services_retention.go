@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
@@ -61,6 +62,8 @@ func (r retainedStore) Agreed() int64 {
 func (r retainedStore) Tidy()             { r.store.compactor.Hurry() }
 func (r retainedStore) IsTidying() bool   { return r.store.compactor.HasGarbage() }
 func (r retainedStore) StaleBytes() int64 { return r.store.removals.StaleBytes() }
+
+func (r retainedStore) MayLeave() bool { return r.store.Mode() == Writer && r.store.backup == nil }
 
 func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
 	s := r.store
@@ -117,8 +120,29 @@ func (r retainedStore) Workers(from, to int64) []string { return r.store.jobs.Wo
 func (r retainedStore) PublishOffsets(ctx context.Context) { r.store.jobs.PublishOffsets(ctx) }
 
 func (r retainedStore) TrimAged(ctx context.Context) error {
+	return r.trim(ctx, r.store.retention.Rules().TopicAge)
+}
+
+// TrimOld leaves retries and dead letters to the passes, which count them. A trim would also hide what tiered storage has.
+func (r retainedStore) TrimOld(ctx context.Context, age time.Duration) error {
+	if r.store.Mode().Holds() || r.store.tiered != nil {
+		return nil
+	}
+	ownAge := r.store.retention.Rules().TopicAge
+	return r.trim(ctx, func(topic string) time.Duration {
+		ofGroup := strings.HasPrefix(topic, names.RetryPrefix) || strings.HasPrefix(topic, names.DeadLetterPrefix)
+		hasOwnAge := ownAge != nil && ownAge(topic) > 0
+		if ofGroup || hasOwnAge {
+			return 0
+		}
+		return age
+	})
+}
+
+// trim trims the messages that have the age of their topic. ageOf may be nil.
+func (r retainedStore) trim(ctx context.Context, ageOf func(topic string) time.Duration) error {
 	s, rules := r.store, r.store.retention.Rules()
-	if rules.TopicAge == nil || s.followsMaster() || s.dispatch.HoldsBack() { // a copy gets its master's trims
+	if ageOf == nil || s.followsMaster() || s.dispatch.HoldsBack() { // a copy gets its master's trims
 		return nil
 	}
 	if err := s.CheckWritable(); err != nil {
@@ -129,7 +153,7 @@ func (r retainedStore) TrimAged(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.removals.TrimAged(ctx, rules.TopicAge, func(q *consumequeue.Queue) int64 {
+	return s.removals.TrimAged(ctx, ageOf, func(q *consumequeue.Queue) int64 {
 		limit, ok := firstPending[q]
 		if !ok {
 			limit = math.MaxInt64

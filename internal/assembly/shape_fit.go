@@ -12,32 +12,35 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// fitSizes chooses the sizes that the options leave open, so that a new store fits into rocketstore.Retention.MaxDisk or a small volume.
+// fitSizes chooses the sizes that the options leave open, so that a new store fits into rocketstore.Retention.MaxDisk and its volume.
 func (s *opener) fitSizes(marker *ownfile.Marker) error {
 	o := &s.opts
 	given := s.withUses(retention.Sizes{
 		Segment: o.SegmentSize, Queue: o.QueueSegmentSize, State: o.StateSegmentSize, Redo: o.RedoSegmentSize, IndexSlots: o.IndexSlots, IndexEntries: o.IndexEntries,
 	})
-	z := given
-	if o.Retention.MaxDisk > 0 {
-		z = given.Fit(o.Retention.MaxDisk)
-	} else if volume, small := s.smallVolume(marker); small {
+	z, limit := given, o.Retention.MaxDisk
+	if limit > 0 {
+		z = given.Fit(limit)
+	}
+	if volume, decides := s.decidingVolume(marker); decides {
+		most := cmp.Or(z.Segment, derive.DefaultLogSize)
 		z = given.FitVolume(volume, int64(cmp.Or(o.MaxMessageSize, s.dialect.MaxMessageSize)))
+		z.Segment = min(z.Segment, most)
 	}
 	o.SegmentSize, o.QueueSegmentSize, o.StateSegmentSize, o.RedoSegmentSize, o.IndexSlots, o.IndexEntries = z.Segment, z.Queue, z.State, z.Redo, z.IndexSlots, z.IndexEntries
 	return s.checkLimit(given)
 }
 
-// smallVolume returns the size of the log's volume, if that should decide the sizes of a new store. A copy and a member of a group
+// decidingVolume returns the size of the log's volume, if that should decide the sizes of a new store. A copy and a member of a group
 // must have the sizes of the others.
-func (s *opener) smallVolume(marker *ownfile.Marker) (bytes int64, small bool) {
-	o := &s.opts
-	hasSize := o.SegmentSize != 0 || marker.SegmentSize != 0
-	if hasSize || s.Mode() != Writer {
+func (s *opener) decidingVolume(marker *ownfile.Marker) (bytes int64, decides bool) {
+	limit := s.opts.Retention.MaxDisk
+	keepsSize := limit == 0 && marker.SegmentSize != 0
+	if s.opts.SegmentSize != 0 || keepsSize || s.Mode() != Writer {
 		return 0, false
 	}
 	u, err := mappedfile.FolderUsage(s.fsys, derive.CommitLogDir)
-	return u.Total, err == nil && u.Total < 2*defaultSegment
+	return u.Total, err == nil && u.Total < cmp.Or(limit, 2*defaultSegment)
 }
 
 // compactionSegment is the default length of a compaction log's file.

@@ -254,6 +254,20 @@ func TestTheLeaderAppliesTopicAgeAndKeepsWhatIsUnconsumed(t *testing.T) {
 	})
 }
 
+func TestMaxAgeHoldsInAQuietGroup(t *testing.T) {
+	longtest.Only(t)
+	g := newTimedGroup(t)
+	for _, o := range g.opts {
+		o.Store.Retention.MaxAge = time.Hour
+	}
+	g.startAll()
+	g.put("T", 2)
+	g.now.Add(2 * hour)
+	g.put("T", 1)
+	g.change(g.expiring(rocketstore.ExpireOptions{}))
+	g.onAll(g.startsAt("T", 2))
+}
+
 func TestADamagedRecordOfTheCatalogIsRepaired(t *testing.T) {
 	longtest.Only(t)
 	g := startGroup(t)

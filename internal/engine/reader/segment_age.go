@@ -52,6 +52,16 @@ func (a *SegmentAges) StoreTime(f mappedfile.SegmentInfo, now int64) int64 {
 	return s.Time(func() int64 { return a.later.StoredBy(clock, a.log, end-1) })
 }
 
+// FirstTime returns the store time that counts for the first record of a segment, in ms.
+func (a *SegmentAges) FirstTime(f mappedfile.SegmentInfo, now int64) int64 {
+	clock := ages.At(now)
+	first, err := a.log.Peek(f.Start)
+	if err == nil && clock.Believes(first.StoreTimestamp) {
+		return first.StoreTimestamp
+	}
+	return a.later.StoredBy(clock, a.log, f.Start)
+}
+
 // readWhole is the size in bytes up to which samples of a segment save too little.
 const readWhole = 1 << 20
 

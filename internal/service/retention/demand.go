@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -21,10 +22,7 @@ func noDemand() demand { return demand{} }
 // byRules returns the demand of a round.
 func (r *Retainer) byRules() demand {
 	o := r.Rules()
-	d := demand{byTopic: true, excess: r.overMaxBytes(o.MaxBytes)}
-	if hour := time.UnixMilli(r.store.Now()).In(o.Location).Hour(); slices.Contains(o.Hours, hour) || r.isFull() {
-		d.age = o.MaxAge
-	}
+	d := demand{age: r.dueAge(), byTopic: true, excess: r.overMaxBytes(o.MaxBytes)}
 	if !o.byDisk() {
 		return d
 	}
@@ -36,6 +34,17 @@ func (r *Retainer) byRules() demand {
 		d.excess, d.minAge = 1, o.MaxAge
 	}
 	return d
+}
+
+// dueAge returns the age at which a round takes messages now, or 0. What is overdue by a day has missed its hour.
+func (r *Retainer) dueAge() time.Duration {
+	const day = 24 * time.Hour
+	o := r.Rules()
+	hour := time.UnixMilli(r.store.Now()).In(o.Location).Hour()
+	if o.MaxAge == 0 || len(o.Hours) == 0 || slices.Contains(o.Hours, hour) || r.isFull() {
+		return o.MaxAge
+	}
+	return min(o.MaxAge, math.MaxInt64-day) + day
 }
 
 // bySize returns the demand of the limits that act at once.
@@ -76,6 +85,9 @@ func (r *Retainer) fullSegments() []mappedfile.SegmentInfo {
 		upTo = min(upTo, horizon)
 	}
 	files := r.segments()
+	if r.previewsLeaving {
+		return files
+	}
 	return slices.DeleteFunc(files[:max(0, len(files)-1)], func(f mappedfile.SegmentInfo) bool { return r.endOf(f) > upTo })
 }
 

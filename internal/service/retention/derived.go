@@ -118,6 +118,7 @@ func (p *plan) preview(run *expiry) error {
 // preview fills the result of a run with what it would delete.
 func (r *Retainer) preview(ctx context.Context, run *expiry) error {
 	run.LogStart, _ = r.files.Log.Bounds()
+	defer r.previewLeaving(run)()
 	if err := r.pass(ctx, run); err != nil {
 		return err
 	}

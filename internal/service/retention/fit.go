@@ -37,7 +37,7 @@ func (s Sizes) Fit(limit int64) Sizes {
 	return s
 }
 
-// FitVolume is Fit for a small volume without a limit. A segment keeps room for the largest message, with its properties and copies.
+// FitVolume is Fit for a volume that is small, or smaller than the limit. A segment keeps room for the largest message, with its properties and copies.
 func (s Sizes) FitVolume(volume, largestMessage int64) Sizes {
 	const besideBody = 128 << 10
 	s = s.Fit(volume)

@@ -7,11 +7,95 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// The segment that is being written is never deleted. If it is the only one and puts lack room, the log first leaves it: the rest of
-// it stays empty, and the next record begins a second segment.
+// The segment that is being written is never deleted. If it is the only one, the log first leaves it: the rest of it stays empty,
+// and the next record begins a second segment. That happens if puts lack room, or if its first record has reached MaxAge.
+//
+// So a quiet store serves a message for at most twice MaxAge. With 3 days and a message a day, the log leaves on day 3, and the
+// messages of the days 0 to 2 go on day 5. A segment with only the store's own records is not left, so an idle store writes nothing.
+//
+// Leaving is not always cheap. A copy and a member receive the empty rest as bytes, up to 1 GiB, and a limit on size counts it.
+// Such a store trims its old messages instead. Their bytes go when the segment is full.
+
+// ageLastSegment applies MaxAge to the last segment, after the passes of a run.
+func (r *Retainer) ageLastSegment(ctx context.Context, run *expiry) error {
+	f, age, isOld := r.oldLastSegment(run)
+	_, isOnly := r.onlySegment()
+	switch {
+	case !isOld, !run.mayDelete(1):
+		return nil
+	case !r.leavesCheaply():
+		return r.store.TrimOld(ctx, age)
+	case !isOnly:
+		return nil
+	}
+	if err := r.store.LeaveSegment(ctx, f.Start); err != nil {
+		return err
+	}
+	whole := run.demand
+	defer func() { run.demand = whole }()
+	run.demand = func() demand { return demand{age: whole().age, byTopic: true} } // no limit gains a segment by this
+	return r.makePasses(ctx, run)
+}
+
+// previewLeaving lets a dry run take the last segment, if the real run would leave it. Its result follows the dry run.
+func (r *Retainer) previewLeaving(run *expiry) func() {
+	known := r.ages
+	f, _, isOld := r.oldLastSegment(run)
+	if isOld && r.leavesCheaply() {
+		r.ages = reader.NewSegmentAges(r.files.Log, r.files.Queues) // it may still grow, so its age must not be remembered
+		r.previewsLeaving = r.hasAge(f, run.demand().age)
+	}
+	return func() { r.ages, r.previewsLeaving = known, false }
+}
+
+// oldLastSegment returns the last segment, if it has a message and its first record has the age that both MaxAge and a run want.
+func (r *Retainer) oldLastSegment(run *expiry) (f mappedfile.SegmentInfo, age time.Duration, isOld bool) {
+	maxAge, wanted := r.Rules().MaxAge, run.demand().age
+	if maxAge == 0 || wanted == 0 {
+		return f, 0, false
+	}
+	files := r.segments()
+	if len(files) == 0 {
+		return f, 0, false
+	}
+	f, age = files[len(files)-1], max(maxAge, wanted)
+	return f, age, r.beganBefore(f, age) && r.hasMessagesFrom(f.Start)
+}
+
+// beganBefore reports whether the first record of a segment was stored at least age ago.
+func (r *Retainer) beganBefore(f mappedfile.SegmentInfo, age time.Duration) bool {
+	now := r.store.Now()
+	return r.ages.FirstTime(f, now) <= now-age.Milliseconds()
+}
+
+// hasMessagesFrom reports whether a record from a physical offset on is not the store's own.
+func (r *Retainer) hasMessagesFrom(physical int64) bool {
+	for q := range r.files.Queues.All() {
+		if q.MaxPhysical() > physical && !names.OfStore(q.Topic()) {
+			return true
+		}
+	}
+	return false
+}
+
+// leavesCheaply reports whether the empty rest of a segment would burden nobody.
+func (r *Retainer) leavesCheaply() bool {
+	isTight := r.Rules().refuses() && r.mark() < 2*r.files.Log.SegmentSize()
+	return r.store.MayLeave() && !r.Readers.Expected.Load() && !isTight && !r.isExposed(false)
+}
+
+// isExposed reports whether a limit would take the only segment once the log has left it. hasAge reports whether its last
+// record has reached MaxAge.
+func (r *Retainer) isExposed(hasAge bool) bool {
+	d, maxBytes := r.byRules(), r.Rules().MaxBytes
+	isWanted := d.excess > 0 && (d.minAge == 0 || hasAge)
+	fitsOnlyOne := maxBytes > 0 && maxBytes < 2*r.files.Log.SegmentSize()
+	return isWanted || fitsOnlyOne
+}
 
 // onlySegment returns the log's segment if it has exactly one, and that has records.
 func (r *Retainer) onlySegment() (f mappedfile.SegmentInfo, ok bool) {
@@ -88,17 +172,12 @@ const emptySegment = 1 << 10
 // acknowledgements in, and each would make it young again. The disk may be full only for a moment. So the log leaves at once only if that
 // wastes no blocks, and exposes the segment to no other rule. Otherwise it waits until the first record has that age.
 func (r *Retainer) mustAge(f mappedfile.SegmentInfo, length int64) bool {
-	maxAge, little, now := r.Rules().MaxAge, r.engine.Reserve.Size(), time.UnixMilli(r.store.Now())
+	maxAge, little := r.Rules().MaxAge, r.engine.Reserve.Size()
 	if maxAge == 0 || length < little {
 		return false
 	}
-	d := r.byRules()
-	isExposed := d.excess > 0 && (d.minAge == 0 || r.hasAge(f, d.minAge)) || r.Rules().MaxBytes > 0 && r.Rules().MaxBytes < 2*f.Length
-	if r.blocksOf(f)-length <= little && !isExposed {
-		return true
-	}
-	first, err := r.files.Log.Peek(f.Start)
-	return err == nil && first.StoreTimestamp <= now.Add(-maxAge).UnixMilli()
+	isFree := r.blocksOf(f)-length <= little && !r.isExposed(r.hasAge(f, maxAge))
+	return isFree || r.beganBefore(f, maxAge)
 }
 
 // blocksOf returns the bytes of disk that a segment takes.

@@ -15,6 +15,9 @@ const LongestWait = 10 * time.Minute
 // but not against a limit on size or on a full disk.
 type Readers struct {
 	service.NeedsNothing
+	// Expected is true once the store has had a reader, or waits for one.
+	Expected atomic.Bool
+
 	all sync.Map // of *Reader
 }
 
@@ -32,6 +35,7 @@ type Reader struct {
 func (rs *Readers) Add(name string, next int64) (r *Reader, leave func()) {
 	r = &Reader{name: name}
 	r.Next.Store(next)
+	rs.Expected.Store(true)
 	rs.all.Store(r, nil)
 	return r, func() { rs.all.Delete(r) }
 }

@@ -55,7 +55,11 @@ type Store interface {
 	CountMissed(ctx context.Context, taken map[*consumequeue.Queue]kept.Span) (stored func())
 	// TrimAged applies Rules.TopicAge.
 	TrimAged(ctx context.Context) error
+	// TrimOld trims the messages that have an age, unless their topic has its own, or the store must not append by itself.
+	TrimOld(ctx context.Context, age time.Duration) error
 
+	// MayLeave reports whether the store appends by itself, and neither a broker group nor a backup copies its log.
+	MayLeave() bool
 	// LeaveSegment ends a segment and begins the next with the reserve, unless the store must not append by itself.
 	LeaveSegment(ctx context.Context, start int64) error
 	// Tidy asks those who keep files of their own to free what they can, soon.
@@ -126,18 +130,20 @@ type Retainer struct {
 
 	overtaken  atomic.Pointer[string]
 	unfinished atomic.Bool // the last run has met a file in use
+	hadRound   atomic.Bool // a round has ended since Open
 
 	limiting sync.Mutex // held while the rules or the limits of Size change
 
-	trimmedTo  int64     // log start to which the derived files were last trimmed, or -1
-	swept      time.Time // last removal of emptied queues
-	ages       *reader.SegmentAges
-	sweptTo    int64           // log start at which a limit last removed them, or -1
-	leftAt     int64           // end of the log after the last run that has left its only segment
-	rest       time.Time       // until then, only a request or a limit looks for dead bytes
-	unreadable map[uint64]bool // the kept files that could not be written again, by their Sum
-	keptFor    string          // the last Result.KeptFor that was logged
-	yielding   bool            // the log has said that pending messages keep a due segment
+	trimmedTo       int64     // log start to which the derived files were last trimmed, or -1
+	swept           time.Time // last removal of emptied queues
+	ages            *reader.SegmentAges
+	sweptTo         int64           // log start at which a limit last removed them, or -1
+	leftAt          int64           // end of the log after the last run that has left its only segment
+	rest            time.Time       // until then, only a request or a limit looks for dead bytes
+	unreadable      map[uint64]bool // the kept files that could not be written again, by their Sum
+	keptFor         string          // the last Result.KeptFor that was logged
+	previewsLeaving bool            // a dry run counts the last segment as full
+	yielding        bool            // the log has said that pending messages keep a due segment
 }
 
 // New returns the retainer of a store that is being opened. Only Turn and Size work before [Retainer.Attach].
@@ -165,6 +171,7 @@ func (r *Retainer) Run(ctx context.Context) {
 	_ = r.Do(ctx, func() error { r.applyRefuseRatio(); return nil }) // only the end of ctx fails it
 	timer := time.NewTimer(firstRound)
 	defer timer.Stop()
+	isFirst := true
 	last := ""
 	var retry <-chan time.Time // set while there may be too little room
 	if pause, needed := r.nextLook(); needed {
@@ -195,12 +202,19 @@ func (r *Retainer) Run(ctx context.Context) {
 			continue
 		case <-r.changed:
 			r.warnOfUnknownUse()
+			isFirst = false
 			timer.Reset(0)
 			continue
 		case <-reclaim:
 			reclaim = nil
 			err = errors.Join(r.reclaim(ctx), r.tidy(ctx))
 		case <-timer.C:
+			waits := isFirst && r.startsLate()
+			isFirst = false
+			if waits {
+				timer.Reset(lateRound - firstRound)
+				continue
+			}
 			err = errors.Join(r.shrink(ctx), r.round(ctx), r.finish(ctx), r.reclaim(ctx), r.tidy(ctx))
 			timer.Reset(r.Rules().Every)
 		}
@@ -220,6 +234,9 @@ func (r *Retainer) Run(ctx context.Context) {
 	}
 }
 
+// startsLate reports whether the first round waits for lateRound.
+func (r *Retainer) startsLate() bool { return !r.Rules().Automatic() || r.Readers.Expected.Load() }
+
 // round applies the rules once.
 func (r *Retainer) round(ctx context.Context) error {
 	if !r.store.Leads() || !r.Rules().Automatic() {
@@ -231,7 +248,26 @@ func (r *Retainer) round(ctx context.Context) error {
 	defer r.applyRefuseRatio()
 	run := r.newRound()
 	run.demand = r.byRules
+	defer r.hadRound.Store(true)
 	return errors.Join(r.store.TrimAged(ctx), r.expireAndRest(ctx, run)) // a trim needs room, which only the deletion may make
+}
+
+// CatchUp applies the ages in a store that closes before the end of its first round. It begins no step after half a second.
+func (r *Retainer) CatchUp(ctx context.Context) {
+	if r.hadRound.Load() || r.startsLate() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lastRound)
+	defer cancel()
+	err := r.Do(ctx, func() error {
+		run := r.newRound()
+		run.pause = 0
+		run.demand = func() demand { return demand{age: r.dueAge(), byTopic: true} }
+		return errors.Join(r.store.TrimAged(ctx), r.expireAndRest(ctx, run))
+	})
+	if err != nil && ctx.Err() == nil {
+		r.logger.Warn("old messages not deleted", "err", err)
+	}
 }
 
 // reclaimDelay lets the removals of a moment share one search for dead bytes.

@@ -33,8 +33,10 @@ type Rules struct {
 }
 
 const (
-	firstRound = time.Minute // after Open
-	sweepEvery = time.Hour   // between removals of emptied queues
+	firstRound = time.Second            // after Open, so that the program can open its work queues first
+	lateRound  = time.Minute            // the same without any rule, or if live copies must connect first
+	lastRound  = 500 * time.Millisecond // how long Close works for a store that has had no round
+	sweepEvery = time.Hour              // between removals of emptied queues
 
 	defaultFilesPerRound = 10
 	defaultInterval      = 100 * time.Millisecond
@@ -71,9 +73,7 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 	wrong := func(format string, args ...any) {
 		errs = append(errs, fmt.Errorf("rocketstore: Retention."+format, args...))
 	}
-	if c.Hours = slices.Clone(c.Hours); len(c.Hours) == 0 {
-		c.Hours = []int{4}
-	}
+	c.Hours = slices.Clone(c.Hours)
 	for _, h := range c.Hours {
 		if h < 0 || h > 23 {
 			wrong("Hours has %d, want 0 to 23", h)

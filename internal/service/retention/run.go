@@ -108,7 +108,7 @@ func (r *Retainer) finish(ctx context.Context) error {
 	return r.expire(ctx, new(expiry))
 }
 
-// deleteLog makes passes while they free something, and a limit wants more.
+// deleteLog deletes the segments and the kept files of a run.
 func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 	if run.demand == nil {
 		return r.deleteAgreed(ctx, run)
@@ -119,6 +119,14 @@ func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 	if err := r.leaveOnlySegment(ctx, run); err != nil {
 		return err
 	}
+	if err := r.makePasses(ctx, run); err != nil {
+		return err
+	}
+	return r.ageLastSegment(ctx, run)
+}
+
+// makePasses makes passes while they free something, and a limit wants more.
+func (r *Retainer) makePasses(ctx context.Context, run *expiry) error {
 	for end := r.files.Log.Queue().Written(); ; { // puts must not keep the run going for ever
 		before := len(run.Files)
 		err := r.pass(ctx, run)

@@ -19,7 +19,7 @@ import (
 // retentionSettings returns the members' rule for deleting segments.
 func (p *plan) retentionSettings() []string {
 	switch {
-	case p.uses("overtake"): // a rule that always applies, from a minute after a member's start
+	case p.uses("overtake"): // a rule that always applies
 		return []string{"diskMaxUsedSpaceRatio=1", "diskSpaceCleanForciblyRatio=100", "diskSpaceWarningLevelRatio=100", "cleanResourceInterval=2000"}
 	case p.retention:
 		return []string{"fileReservedTime=1"}

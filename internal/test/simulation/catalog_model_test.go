@@ -121,6 +121,9 @@ func (m *model) acceptEntries(r *record, b *batch) {
 	}
 }
 
+// logAge is Retention.MaxAge.
+const logAge = 5 * time.Second
+
 // topicAge is Retention.TopicAge.
 func topicAge(topic string) time.Duration {
 	return map[string]time.Duration{jobTopic: 4 * time.Second, rareTopic: 200 * time.Millisecond}[topic]
@@ -129,7 +132,13 @@ func topicAge(topic string) time.Duration {
 // checkAged checks a removal that no call has asked for.
 func (m *model) checkAged(e entry, now int64) {
 	age := topicAge(e.Name)
-	if !m.ages || age == 0 || e.Kind != catalog.Trim {
+	if !m.ages {
+		age = 0
+	}
+	if age == 0 && m.agesLog { // a store that cannot leave its last segment trims it
+		age = logAge
+	}
+	if age == 0 || e.Kind != catalog.Trim {
 		fail("nobody has asked for the entry at %d: %v", e.At, e)
 	}
 	taken := slices.DeleteFunc(m.readable(), func(r *record) bool { return !removes(e, r) })

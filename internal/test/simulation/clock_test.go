@@ -3,6 +3,7 @@ package simulation
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -191,4 +192,25 @@ func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.
 	if !slices.ContainsFunc(w.model.log, keeps) {
 		fail("Expire has left the old segment at %d", w.model.start)
 	}
+}
+
+// checkQuietStore checks that a call has left no message, if all records before a physical offset had MaxAge at a time.
+func (w *world) checkQuietStore(o rocketstore.ExpireOptions, done rocketstore.Expired, end, now int64) {
+	rules := &w.opts.Retention
+	isHeld := o.Files > 0 || done.Kept != (rocketstore.Owed{}) || done.KeptFor != ""
+	if rules.MaxAge == 0 || isHeld || w.opts.HoldDelayed || !w.unharmed() || w.model.skipped {
+		return
+	}
+	isYoung := func(r *record) bool { return r.PhysicalOffset < end && (!believed(r, now) || !w.isOld(r, logAge, now)) }
+	if slices.ContainsFunc(w.model.log, isYoung) {
+		return
+	}
+	for _, r := range w.model.readable() {
+		topic := string(r.Topic)
+		isNeeded := topic == jobTopic || topic == keyedTopic || strings.HasPrefix(topic, "%") || len(w.store.ConsumerGroups(topic)) > 0
+		if isMessage(r) && !isNeeded && r.PhysicalOffset < end {
+			fail("MaxAge has left #%d at the age of %d ms", r.Flag, now-r.StoreTimestamp)
+		}
+	}
+	w.say("the quiet store has no old message")
 }

@@ -22,6 +22,8 @@
 // Three seeds in 29 set NoKeptFiles: -sim.from=26 -sim.stride=29. One in 41 has a log with one age, nothing pending and nothing
 // removed: -sim.from=9 -sim.stride=41. Neither kind may ever have a kept file.
 //
+// Once all records have MaxAge, a call of Expire leaves no message that nobody needs, even in the last segment.
+//
 // The clock may be in 1970 or a year off until it is corrected, also across restarts. No message goes before its age, and
 // retention passes all wrong times once the clock is right.
 //

@@ -362,6 +362,7 @@ func (w *world) expireWith(o rocketstore.ExpireOptions) {
 	if !o.DryRun && isComplete {
 		w.checkTrimmedByAge(end, now)
 		w.checkExpiredByAge(o, done, had, end, now)
+		w.checkQuietStore(o, done, end, now)
 	}
 }
 

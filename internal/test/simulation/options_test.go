@@ -78,6 +78,7 @@ func (w *world) drawOptions() rocketstore.Options {
 	o.Retention.NoKeptFiles = w.forbidsKept
 	w.model.deletes = w.model.deletes || o.Retention.Every > 0
 	w.model.ages = w.model.ages || o.Retention.TopicAge != nil
+	w.model.agesLog = w.model.agesLog || o.Retention.MaxAge > 0
 	if !w.usesKeys || w.oneIn(4) {
 		o.Tables = []config.Table{new(config.Topics)}
 	}
@@ -102,7 +103,7 @@ func (w *world) drawOptions() rocketstore.Options {
 
 func (w *world) drawRetention() rocketstore.Retention {
 	r := rocketstore.Retention{
-		MaxAge: pick(w, 0, 5*time.Second), Hours: rocketstore.EveryHour(), Location: time.UTC, MaxBytes: pick[int64](w, 0, 1, 3) * w.shape.SegmentSize,
+		MaxAge: pick(w, 0, logAge), Hours: rocketstore.EveryHour(), Location: time.UTC, MaxBytes: pick[int64](w, 0, 1, 3) * w.shape.SegmentSize,
 		DiskRatio: pick(w, 0, 0.5), ForceRatio: pick(w, 0, 0, 0.8), RefuseRatio: pick(w, 0, 0, 0.9), Every: pick(w, time.Second, 10*time.Second),
 		FilesPerRound: pick(w, 0, 0, 0, 2), Interval: pick(w, 0, 0, 0, time.Millisecond), KeepQueues: w.oneIn(3), OnDelete: func([]string) {},
 	}

@@ -323,7 +323,7 @@ func (w *world) usage() map[string]int64 {
 	return all
 }
 
-// onlyBeginsSegment reports whether a batch says nothing. A store on a full disk writes that to leave its only segment.
+// onlyBeginsSegment reports whether a batch says nothing. A store writes that to leave its only segment.
 func onlyBeginsSegment(batch []*record) bool {
 	if len(batch) != 2 || !batchlog.IsTrailer(batch[1]) {
 		return false

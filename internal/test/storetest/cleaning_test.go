@@ -322,10 +322,17 @@ func TestANewStoreFitsItsSizesToASmallVolume(t *testing.T) {
 		"tiny":            {total: 32 << 20, segment: 8 << 20},
 		"larger messages": {total: 200 << 20, segment: 32 << 20, o: rocketstore.Options{MaxMessageSize: 16 << 20}},
 		"a given size":    {total: 32 << 20, segment: 64 << 20, o: rocketstore.Options{SegmentSize: 64 << 20}},
+		"a larger limit":  {total: 128 << 20, segment: 8 << 20, o: rocketstore.Options{Retention: rocketstore.Retention{MaxDisk: 10 << 30}}},
+		"a smaller limit": {total: 1 << 30, segment: 2 << 20, o: rocketstore.Options{Retention: rocketstore.Retention{MaxDisk: 32 << 20}}},
+		"a close limit":   {total: 16 << 20, segment: 1 << 20, o: rocketstore.Options{Retention: rocketstore.Retention{MaxDisk: 20 << 20}}},
+		"a huge limit":    {total: 4 << 30, segment: 256 << 20, o: rocketstore.Options{Retention: rocketstore.Retention{MaxDisk: 1 << 40}}},
 		"a copy":          {total: 32 << 20, segment: 1 << 30, o: rocketstore.Options{HoldDelayed: true}},
 	} {
 		c.o.FS = volume{memfs.New(), c.total}
 		s, err := rocketstore.Open("", &c.o)
+		require.NoError(t, err, name)
+		require.NoError(t, s.Close(t.Context()))
+		s, err = rocketstore.Open("", &c.o) // an empty store chooses again
 		require.NoError(t, err, name)
 		require.Equal(t, c.segment, s.Layout().SegmentSize, name)
 		if name == "tiny" {

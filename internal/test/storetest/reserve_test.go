@@ -122,7 +122,9 @@ func TestDeliveriesLeaveRoomForARemoval(t *testing.T) {
 }
 
 func TestHealthNamesWhatExceedsTheReserve(t *testing.T) {
-	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Retention.MaxAge = 4<<20, time.Second }, func(d *depot) {
+	inDepot(t, func(o *rocketstore.Options) {
+		o.SegmentSize, o.Retention = 4<<20, rocketstore.Retention{MaxAge: time.Second, Hours: []int{4}, Location: time.UTC}
+	}, func(d *depot) {
 		const timers = 30
 		for range timers {
 			m := &message.Message{Topic: "T", Body: make([]byte, 100<<10)}

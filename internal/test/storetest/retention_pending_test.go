@@ -66,9 +66,13 @@ func TestRetentionWaitsForWhatIsPending(t *testing.T) {
 					}
 					require.Equal(t, 1, strings.Count(said.String(), "retention keeps old segments"), said.String())
 					commit(t, s, prepared)
+					synctest.Wait()
+					require.Equal(t, []string{"later", "paid"}, bodies(t, s, "T", 3))
 					pass(time.Minute)
 					require.LessOrEqual(t, logLength(s), int64(2*8192))
-					require.Equal(t, []string{"later", "paid"}, bodies(t, s, "T", 3))
+					if rules.MaxAge == 0 { // otherwise they are old too by now
+						require.Equal(t, []string{"later", "paid"}, bodies(t, s, "T", 3))
+					}
 					require.NoError(t, s.Close(t.Context()))
 				})
 			})

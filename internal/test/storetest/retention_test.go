@@ -136,7 +136,7 @@ func TestAgedFilesGoAtTheirHours(t *testing.T) {
 		want []look
 	}{
 		// The last record of segment n is stored at n+1 hours, and the round comes up to 10 s late.
-		{"72 hours at 4 o'clock", rocketstore.Retention{MaxAge: 72 * time.Hour}, []look{
+		{"72 hours at 4 o'clock", rocketstore.Retention{MaxAge: 72 * time.Hour, Hours: []int{4}}, []look{
 			{3*day + 4*time.Hour - time.Second, span(0, 8)},
 			{3*day + 4*time.Hour + 20*time.Second, span(4, 8)},
 			{3*day + 5*time.Hour - time.Second, span(4, 8)},
@@ -150,11 +150,11 @@ func TestAgedFilesGoAtTheirHours(t *testing.T) {
 			{day + 16*time.Hour - time.Second, span(3, 8)},
 			{day + 16*time.Hour + 20*time.Second, span(7, 8)},
 		}},
-		{"another time zone", rocketstore.Retention{MaxAge: 24 * time.Hour, Location: time.FixedZone("", 3600)}, []look{
+		{"another time zone", rocketstore.Retention{MaxAge: 24 * time.Hour, Hours: []int{4}, Location: time.FixedZone("", 3600)}, []look{
 			{day + 3*time.Hour - time.Second, span(0, 8)},
 			{day + 3*time.Hour + 20*time.Second, span(3, 8)},
 		}},
-		{"every hour", rocketstore.Retention{MaxAge: 24 * time.Hour, Hours: rocketstore.EveryHour()}, []look{
+		{"every hour", rocketstore.Retention{MaxAge: 24 * time.Hour}, []look{
 			{day + time.Hour - time.Second, span(0, 8)},
 			{day + time.Hour + 20*time.Second, span(1, 8)},
 			{day + 2*time.Hour + 20*time.Second, span(2, 8)},
@@ -219,7 +219,7 @@ func TestRoundsAndTheirFiles(t *testing.T) {
 				times = append(times, a.times[i].Truncate(time.Second))
 			}
 		}
-		const first, second, third = time.Minute, time.Minute + 23*time.Second, time.Minute + 46*time.Second
+		const first, second, third = time.Second, 24 * time.Second, 47 * time.Second
 		require.Equal(t, []time.Duration{
 			first, first + time.Second, first + 2*time.Second, first + 3*time.Second,
 			second, second + time.Second, second + 2*time.Second, second + 3*time.Second,

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/replica"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -78,7 +77,6 @@ func runFollow(ctx context.Context, a *cli.App, f *followFlags) (err error) {
 			return fmt.Errorf("--tls-trust: %w", err)
 		}
 	}
-	f.Store.Retention.Hours = rocketstore.EveryHour()
 	f.Credentials = f.account.ClientOptions().Credentials
 	if f.Logger, err = cli.NewLogger(a.Err, "warn", a.LogFormat()); err != nil {
 		return err
