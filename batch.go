@@ -192,6 +192,11 @@ func (b *Batch) Commit(ctx context.Context) (results []PutResult, err error) {
 	if b.err != nil {
 		return nil, b.err
 	}
+	size := &s.core().Retention().Size
+	defer func() { _ = size.NoteRefusal(ctx, err) }()
+	if jobs.HasAcks(b.jobAcks) && size.MayRefuse() {
+		ctx, _ = size.Finishing(ctx)
+	}
 	if len(d.Offsets)+len(b.seeks) == 0 && !jobs.HasAcks(b.jobAcks) {
 		return b.commit(ctx, d)
 	}
@@ -303,7 +308,7 @@ func (b *Batch) awaitRoom(ctx context.Context, d *batches.Draft) (claim int64, e
 	return claim, nil
 }
 
-// advancesHolder reports whether the batch finishes a message of a group for which puts are refused.
+// advancesHolder reports whether the batch moves the offset of a group for which puts are refused.
 func (b *Batch) advancesHolder(d *batches.Draft) bool {
 	size := &b.store.core().Retention().Size
 	if size.Err() == nil {
@@ -313,7 +318,7 @@ func (b *Batch) advancesHolder(d *batches.Draft) bool {
 		at, _ := b.store.core().Progress().Offset(o.Topic, o.Group, o.QueueID)
 		return o.Offset > at && size.IsHeldBy(o.Topic+"@"+o.Group)
 	}
-	return slices.ContainsFunc(d.Offsets, advances) || jobs.Finishes(b.jobAcks, size.IsHeldBy)
+	return slices.ContainsFunc(d.Offsets, advances)
 }
 
 // Value returns a copy of the value that [Batch.SetValue] has stored under a key, and whether there is one.

@@ -49,7 +49,7 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // error matches both ErrSyncTimeout and that of ctx.
 func (s *Store) Put(ctx context.Context, m *message.Message) (PutResult, error) {
 	res, err := s.core().Put(ctx, m, assembly.Fresh)
-	return PutResult(res), err
+	return PutResult(res), s.core().Retention().Size.NoteRefusal(ctx, err)
 }
 
 // CancelTimer keeps a timed message from being delivered. offset is the PhysicalOffset that its put returned, even if retention
@@ -65,7 +65,7 @@ func (s *Store) CancelTimer(ctx context.Context, offset int64) error {
 // [Store.WaitDurable] waits for it later.
 func (s *Store) PutLoose(ctx context.Context, m *message.Message) (PutResult, error) {
 	res, err := s.core().Put(ctx, m, assembly.Loose)
-	return PutResult(res), err
+	return PutResult(res), s.core().Retention().Size.NoteRefusal(ctx, err)
 }
 
 // PutBatch appends consecutive messages to one queue, but unlike a [Batch] it is not atomic in a crash. If one message is refused,
@@ -83,7 +83,7 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 		}
 		results = append(results, PutResult(res))
 	})
-	return results, err
+	return results, s.core().Retention().Size.NoteRefusal(ctx, err)
 }
 
 // WaitDurable blocks until the record at a physical offset is on the disk, with its whole [Batch] and all earlier

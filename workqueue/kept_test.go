@@ -21,6 +21,7 @@ import (
 // keepOne leaves the job "a1" at queue offset 1. It waits an hour for its retry, in a kept file and before all that consumers see.
 // The results are moments before and after its put.
 func (r *rig) keepOne() (before, after time.Time) {
+	r.forces = r.rules.Ordered // its offset waits at the job, which consumers then see
 	r.start()
 	r.putKeyed("a0")
 	r.ok(r.commit(r.resultOf(r.expect("a0", 1))))
@@ -186,7 +187,7 @@ func TestABacklogThatHasWaitedForAJobStaysWithoutTheLaterMessages(t *testing.T) 
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(r *rig) {
-				r.rules.Ordered = true
+				r.rules.Ordered, r.forces = true, true
 				r.start("blocks", "behind 1", "behind 2")
 				blocker := r.expect("blocks", 1)
 				r.expireAll()

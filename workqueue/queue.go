@@ -50,6 +50,10 @@ type Options struct {
 	// FromEnd starts a new group after the messages that the topic has at Open. A group that exists continues where it was.
 	// Shortly after a restore from a backup, a group begins at the restored end, because the backup may have missed it.
 	FromEnd bool
+	// MayExpire lets the store's rules of retention delete the group's jobs, also those that wait for a retry or behind a key.
+	// [rocketstore.GroupStatus].Missed counts them. By default no age and no limit takes an unfinished job, even while its queue is
+	// closed; at a limit, puts fail instead. The choice holds until the next Open.
+	MayExpire bool
 	// Ordered hands out one job of each queue at a time. The next one follows when that job is acknowledged or a dead letter.
 	Ordered bool
 	// OrderByKey hands out one job of each key of a queue at a time, in order; see [message.Message.SetOrderKey]. A job that waits for
@@ -127,6 +131,7 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	}
 	q.core, err = service.Open(topic, group, jobs.Config{
 		Attempts: o.MaxAttempts, Order: o.order(), ByPriority: o.Priority, FromEnd: o.FromEnd, Cluster: o.Cluster, Broker: o.BrokerName,
+		MayExpire: o.MayExpire,
 	})
 	if err == nil && q.core.Order() == board.Unordered {
 		q.request.Priority = service.ListedPriority(topic, group, o.Priority)

@@ -38,9 +38,13 @@ func TestDeleteTopicEndsItsJobs(t *testing.T) {
 				then(r)
 				require.Empty(r, r.drain())
 				time.Sleep(time.Second)
-				require.Empty(r, (*assembly.Store)(r.store).ConsumedTopics(group))
+				if name == "open" { // a new Open subscribes again
+					require.Empty(r, (*assembly.Store)(r.store).ConsumedTopics(group))
+				}
+				require.Empty(r, (*assembly.Store)(r.store).GroupOffsets(retryTopic, group))
 				require.Empty(r, r.bodies(retryTopic))
 				r.put(0, "new")
+				r.expireAll()
 				r.ok(r.expect("new", 1).Retry(r.ctx, 0))
 				r.ok(r.commit(r.resultOf(r.expect("new", 2))))
 				r.kill()
@@ -97,6 +101,7 @@ func TestTopicAgeSparesJobs(t *testing.T) {
 func TestNeitherKeptNorFinishedJobsKeepATrimmedLog(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.inEveryState()
+		r.forces = true
 		r.expireAll()
 		_, end := r.store.Bounds()
 		reclaim := func() int64 {

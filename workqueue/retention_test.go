@@ -147,7 +147,6 @@ func TestAQueueThatRetentionHasRemovedContinues(t *testing.T) {
 
 func TestRetentionComesToRestWhenJobsAndTimersExceedMaxBytes(t *testing.T) {
 	bubble(t, func(r *rig) {
-		r.options.Retention.MaxBytes = 4 * segment
 		r.start()
 		timed := &message.Message{Topic: "Later", Body: make([]byte, 300)}
 		timed.SetDeliverAt(time.UnixMilli(r.now()).Add(time.Hour))
@@ -156,6 +155,7 @@ func TestRetentionComesToRestWhenJobsAndTimersExceedMaxBytes(t *testing.T) {
 			r.ok(r.expect("a", 1).Retry(r.ctx, time.Hour))
 			r.send(timed)
 		}
+		r.ok(r.store.SetRetention(r.ctx, rocketstore.Retention{MaxBytes: 4 * segment}))
 		time.Sleep(2 * time.Minute)
 		_, before := r.store.Bounds()
 		time.Sleep(time.Minute)

@@ -38,6 +38,7 @@ type rig struct {
 	store   *rocketstore.Store
 	queue   *workqueue.Queue
 	ahead   atomic.Int64 // of the store's clock, ms
+	forces  bool         // expire takes unread jobs too
 
 	mu  sync.Mutex
 	log strings.Builder
@@ -200,9 +201,9 @@ func (r *rig) expire() rocketstore.Expired {
 	for range 3 {
 		r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})
 	}
-	planned, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1, DryRun: true})
+	planned, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1, Force: r.forces, DryRun: true})
 	r.ok(err)
-	done, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1})
+	done, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1, Force: r.forces})
 	r.ok(err)
 	require.Equal(r, planned.Kept.Jobs, done.Kept.Jobs)
 	return done

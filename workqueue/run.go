@@ -31,7 +31,10 @@ type RunOptions struct {
 //
 //	nil                       Ack
 //	an error or a panic       Fail, with the time from Backoff
+//	the same, in a full store Postpone, if a put or a batch with the handler's context has failed with ErrDiskFull
 //	the same, after Grace     Release, so that a stop uses no attempt
+//
+// A put or a batch with the handler's context is part of finishing the job, so it is accepted a while longer at a limit on size.
 //
 // A job stays invisible for as long as its handler runs. The handler's context has the values of ctx. It ends after Timeout and after
 // Grace, and when the job is cancelled or lost, for example at a change of leader. In those last cases, [context.Cause] matches

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 )
 
@@ -17,6 +18,8 @@ type worker struct {
 	*runner
 	request jobs.Request
 	room    []jobs.Delivery
+
+	finisher *write.Finisher // of the handlers' contexts
 
 	jobMu   sync.Mutex
 	cancel  context.CancelCauseFunc // of the context for its present or next job
@@ -28,6 +31,9 @@ type worker struct {
 // troublePause is the time after which a worker asks again for a job that it could not get.
 const troublePause = 100 * time.Millisecond
 
+// roomPause is the time after which a job comes again whose handler has found the store full.
+const roomPause = 5 * time.Second
+
 func (r *runner) startWorker() {
 	w := &worker{runner: r, request: r.queue.request}
 	w.request.Max, w.request.Handler = 1, jobs.NewHandler(w.request.Invisible, w.interrupt)
@@ -37,7 +43,9 @@ func (r *runner) startWorker() {
 func (w *worker) work() {
 	unwatch := context.AfterFunc(w.handling, func() { w.interrupt(errStopping) }) // cheaper than making each job's context a child
 	defer unwatch()
-	for values := context.WithoutCancel(w.handling); ; {
+	values, finisher := w.queue.core.Service.Store.Room().Finishing(context.WithoutCancel(w.handling))
+	w.finisher = finisher
+	for {
 		err := w.workOnce(values)
 		switch {
 		case w.taking.Err() != nil:
@@ -170,11 +178,15 @@ func (w *worker) handle(ctx context.Context, job *Job) {
 // settle turns the result of a handler into the answer for its job.
 func (w *worker) settle(job *Job, attempt int, result error) {
 	var err error
+	lackedRoom := w.finisher.TakeRefusal()
 	switch {
 	case result == nil:
 		err = job.Ack(w.handling)
 	case w.handling.Err() != nil:
 		err = job.Release(w.handling)
+	case lackedRoom:
+		w.complain("a handler's put has found no room, so its job comes again without using an attempt", result)
+		err = job.Postpone(w.handling, roomPause)
 	default:
 		err = job.Fail(w.handling, result, min(w.Backoff(attempt), maxDuration))
 		if err == nil && attempt >= w.queue.core.MaxAttempts() {

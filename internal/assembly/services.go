@@ -57,7 +57,7 @@ func (s *opener) createServices() error {
 	s.advancing = s.activity
 	s.createJobs()
 	s.createCompactor()
-	s.services = services{s.compactor, s.removals, s.delays, s.engine, s.batches, s.timers, s.jobs, admin.Letters{Jobs: s.jobs}}
+	s.services = services{s.compactor, s.removals, s.delays, s.engine, s.batches, s.timers, s.jobs, admin.Letters{Jobs: s.jobs, Count: s.countLetters}}
 	s.createBackup()
 	s.attachRetention()
 	if err := s.attachTiered(); err != nil {

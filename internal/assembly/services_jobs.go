@@ -8,13 +8,15 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
+	"github.com/rocketstore/rocketstore/internal/engine/write"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -65,13 +67,13 @@ func (s jobsStore) QueuesBackward(topic string) iter.Seq[*consumequeue.Queue] {
 
 func (s jobsStore) Refusal() error { return s.CheckOpenForWriting() }
 
-func (s jobsStore) KeepsUnconsumed() bool { return s.retention.Rules().KeepUnconsumed }
+func (s jobsStore) GripOf(k pops.Key) service.Grip { return s.gripOf(k) }
 
-func (s jobsStore) AwaitRoom(ctx context.Context, short *change.RoomError) error {
-	return s.retention.Size.AwaitRoomFor(ctx, short)
+func (s jobsStore) HasRules() bool {
+	return s.retention.Rules().Automatic() || s.retention.Rules().KeepUnconsumed
 }
 
-func (s jobsStore) KeepsLetters() bool { return s.retention.Rules().RefuseWhenFull }
+func (s jobsStore) Room() *write.SizeWatch { return &s.retention.Size }
 
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.InLog(q) }
 

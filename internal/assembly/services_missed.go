@@ -77,6 +77,12 @@ func (s *Store) countTrims(ctx context.Context, trims []catalog.Entry) (stored f
 	}
 }
 
+// countLetters counts dead letters that have reached their age.
+func (s *Store) countLetters(k pops.Key, n int) {
+	s.groups.Missed.Add(0, missed.Loss{Topic: k.Topic, Group: k.Name, Messages: int64(n)})
+	s.saveMissed()
+}
+
 // missedHolder counts what each deleted segment takes. Retention calls it for one segment at a time.
 type missedHolder struct {
 	service.NeedsNothing

@@ -14,9 +14,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -96,8 +98,36 @@ func (r retainedStore) Served(q *consumequeue.Queue) (span kept.Span) {
 	return span
 }
 
-func (r retainedStore) Unconsumed() map[*consumequeue.Queue]removals.Unread {
-	return r.store.removals.Unconsumed()
+func (r retainedStore) Unconsumed(least service.Grip) map[*consumequeue.Queue]removals.Unread {
+	return r.store.removals.Unconsumed(r.store.groupsWith(least))
+}
+
+func (r retainedStore) Jobs() (unrecorded int64, groups map[string]int64) {
+	return r.store.removals.Backlog(func(topic, group string) bool {
+		k, _ := pops.KeyOf(topic, group)
+		return r.store.jobs.Tables.ExpiryOf(k) == listing.Protected
+	})
+}
+
+// gripOf is the one rule for what a group keeps from retention. A work queue's own choice comes first.
+func (s *Store) gripOf(k pops.Key) service.Grip {
+	switch rules, choice := s.retention.Rules(), s.jobs.Tables.ExpiryOf(k); {
+	case choice == listing.MayExpire:
+		return service.NoGrip
+	case choice == listing.Protected, rules.RefuseWhenFull:
+		return service.PastLimits
+	case rules.KeepUnconsumed:
+		return service.PastAge
+	}
+	return service.NoGrip
+}
+
+// groupsWith selects the groups that have at least some grip.
+func (s *Store) groupsWith(least service.Grip) removals.Groups {
+	return func(topic, group string) bool {
+		k, _ := pops.KeyOf(topic, group)
+		return s.gripOf(k) >= least
+	}
 }
 
 func (r retainedStore) CountMissed(ctx context.Context, taken map[*consumequeue.Queue]kept.Span) (stored func()) {
@@ -113,7 +143,9 @@ func (r retainedStore) CountMissed(ctx context.Context, taken map[*consumequeue.
 	return r.store.countTrims(ctx, trims)
 }
 
-func (r retainedStore) Laggards(before int64) []string { return r.store.removals.Laggards(before) }
+func (r retainedStore) Laggards(before int64, least service.Grip) []string {
+	return r.store.removals.Laggards(before, r.store.groupsWith(least))
+}
 
 func (r retainedStore) Workers(from, to int64) []string { return r.store.jobs.WorkersWithin(from, to) }
 
@@ -141,14 +173,15 @@ func (r retainedStore) TrimOld(ctx context.Context, age time.Duration) error {
 
 // trim trims the messages that have the age of their topic. ageOf may be nil.
 func (r retainedStore) trim(ctx context.Context, ageOf func(topic string) time.Duration) error {
-	s, rules := r.store, r.store.retention.Rules()
+	s := r.store
 	if ageOf == nil || s.followsMaster() || s.dispatch.HoldsBack() { // a copy gets its master's trims
 		return nil
 	}
 	if err := s.CheckWritable(); err != nil {
 		return err
 	}
-	unread := sync.OnceValue(s.removals.Unconsumed)
+	r.PublishOffsets(ctx)
+	unread := sync.OnceValue(func() map[*consumequeue.Queue]removals.Unread { return r.Unconsumed(service.PastAge) })
 	firstPending, err := s.jobs.FirstPending(ctx)
 	if err != nil {
 		return err
@@ -158,7 +191,7 @@ func (r retainedStore) trim(ctx context.Context, ageOf func(topic string) time.D
 		if !ok {
 			limit = math.MaxInt64
 		}
-		if u, ok := unread()[q]; ok && rules.KeepUnconsumed {
+		if u, ok := unread()[q]; ok {
 			limit = min(limit, u.Offset)
 		}
 		return limit

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
@@ -38,22 +39,23 @@ func (w *Writer) admit(ctx context.Context, c *change.Change) (claim int64, err 
 		w.Size.keepUp(ctx, l, !c.Urgent && !c.Admitted)
 		return 0, nil
 	}
-	files := c.EmptyQueues() * l.QueueCost
+	files, jobs := c.EmptyQueues()*l.QueueCost, l.jobCost(c)
 	if adds := c.Reserve == reserve.None && !c.Admitted && len(c.Runs) > 0; adds {
-		claim, err = w.claimFor(ctx, c, w.Size.fromLog(l, files))
+		claim, err = w.claimFor(ctx, c, w.Size.fromLog(l, files)+min(jobs, w.Size.owing(jobs)))
 	} else {
 		w.Size.Doubt()
 		w.Size.keepUp(ctx, l, false)
 	}
 	if err == nil {
 		w.charge(files)
+		w.Size.owe(jobs)
 	}
 	return claim, err
 }
 
 // claimFor claims room for a change that adds. One that turns out to make room needs none.
 func (w *Writer) claimFor(ctx context.Context, c *change.Change, more int64) (claim int64, err error) {
-	claim = int64(len(c.Records)+derivedCost*len(c.Runs)) + more
+	claim = int64(len(c.Records)+derivedCost*len(c.Runs)) + w.padding(c) + more
 	err = w.Size.claim(ctx, request{size: claim, urgent: c.Urgent, replaces: c.Replaces})
 	if err == nil {
 		return claim, nil
@@ -63,6 +65,24 @@ func (w *Writer) claimFor(ctx context.Context, c *change.Change, more int64) (cl
 		return 0, nil
 	}
 	return 0, err
+}
+
+// padding returns the bytes at the ends of segments that the runs of a change would leave empty. The first run's are within the
+// slack of the limits, as a put's are.
+func (w *Writer) padding(c *change.Change) (bytes int64) {
+	segment := w.Log.SegmentSize()
+	left := w.Log.Queue().Remaining()
+	for i, run := range c.Runs {
+		size := int64(run.To - run.From)
+		if size+commitlog.BlankSize > left {
+			if i > 0 {
+				bytes += left
+			}
+			left = segment
+		}
+		left -= size
+	}
+	return bytes
 }
 
 // admitPlain is admit for a message that needs no change.
@@ -82,6 +102,7 @@ func (w *Writer) admitPlain(ctx context.Context, m *message.Message, q *consumeq
 		return 0, err
 	}
 	w.charge(files)
+	w.Size.owe(l.JobCost[m.Topic])
 	return claim, nil
 }
 

@@ -18,12 +18,14 @@ import (
 //
 //	write                                         while deletion makes room        if it cannot
 //	adds: a put, a batch, a redrive               waits                            is refused
+//	the same, to finish a job                     goes on for a while, then waits  is refused; the job uses no attempt
 //	completes or removes: it may use the reserve  goes on; due timers wait a bit   goes on
 //
 // No writer waits while it holds something that deletion needs, such as a job or the turn of a service. It asks for room first
 // ([Writer.AwaitRoom]), and marks its change as Admitted. An Urgent change that adds and has not asked gets a [change.RoomError] at once.
 //
-// A write counts with its size and with the files of the queues that it begins. It claims that room until it returns. So a hundred
+// A write counts with its size, the ends of segments that it leaves empty, the files of the queues that it begins, and what its
+// jobs will write (jobs.go). It claims that room until it returns. So a hundred
 // puts at once get no more room than one after the other, and a batch gets no more than its messages would.
 
 // How long a write waits for deletion, because the disk may hang.
@@ -48,6 +50,11 @@ type Limits struct {
 	QueueCost int64 // bytes of the files of a new queue
 	Charged   int64 // the value of [SizeWatch.Charged] up to which queues take nothing from the log
 
+	JobCost   map[string]int64 // bytes that a message of a topic will write as a job
+	FollowUps int64            // the Stop of the writes that finish a job
+	Ceiling   int64            // past it, workers wait for the next limits
+	Crowded   int64            // past it, no new job begins while another is open
+
 	Full   error     // for what is refused
 	Stuck  bool      // deletion cannot make room, so a write past Stop fails at once
 	Until  time.Time // later, such a write first lets retention look again
@@ -65,6 +72,7 @@ type SizeWatch struct {
 	End      func() int64  // returns the end of the log
 
 	Charged atomic.Int64 // bytes of all queue files that writes have begun under a Stop
+	Owed    atomic.Int64 // bytes that the accepted jobs will write, less the room that only they may use
 	Steps   atomic.Int64 // grows while retention works
 	Wanted  atomic.Int64 // bytes beyond Slack that the waiting writes need
 
@@ -72,6 +80,8 @@ type SizeWatch struct {
 	looks   atomic.Int64 // the number of the last look
 	doubted atomic.Int64 // its value at the last Doubt
 	claimed atomic.Int64 // bytes of the admitted writes that have not returned
+
+	refusesFollowUps atomic.Bool // a [Finisher] has been refused since puts last had room
 }
 
 type setLimits struct {
@@ -82,6 +92,9 @@ type setLimits struct {
 // Set moves the limits and releases the waiting writes.
 func (w *SizeWatch) Set(l Limits) {
 	old := w.limits.Swap(&setLimits{Limits: l, replaced: make(chan struct{})})
+	if w.refusesFollowUps.Load() && !w.IsTight() {
+		w.refusesFollowUps.Store(false)
+	}
 	if old != nil {
 		close(old.replaced)
 	}
@@ -90,10 +103,13 @@ func (w *SizeWatch) Set(l Limits) {
 // Err returns the error for a put, if retention has found that it must fail.
 func (w *SizeWatch) Err() error {
 	l := w.limits.Load()
-	if l.Stuck && w.level(l) > l.Stop {
-		return l.Full
+	switch {
+	case !l.Stuck || w.level(l) <= l.Stop:
+		return nil
+	case w.refusesFollowUps.Load():
+		return fmt.Errorf("%w; the puts of handlers are refused too, because they add more than their jobs free", l.Full)
 	}
-	return nil
+	return l.Full
 }
 
 // IsHeldBy reports whether puts are refused until a group, as topic@group, has consumed more.
@@ -114,7 +130,7 @@ func (w *SizeWatch) BeginLook() int64 { return w.looks.Add(1) }
 
 // level returns the end of the log, corrected by what else has happened to the directory since the limits were set.
 func (w *SizeWatch) level(l *setLimits) int64 {
-	return w.End() + max(0, w.Charged.Load()-l.Charged)
+	return w.End() + max(0, w.Charged.Load()-l.Charged) + w.owing(0)
 }
 
 // fromLog returns how much of the log's room some bytes of new queue files would take.
@@ -157,6 +173,7 @@ func (l *setLimits) await(ctx context.Context, longest time.Duration) bool {
 
 // AwaitDeletion precedes the delivery of due timers. A backlog of them would otherwise outrun the deletion of their old records.
 func (w *SizeWatch) AwaitDeletion(ctx context.Context) {
+	w.AwaitCeiling(ctx)
 	for began := time.Now(); ; {
 		l := w.limits.Load()
 		if !l.hasStop() || w.level(l) <= l.Overrun {
@@ -190,6 +207,7 @@ type request struct {
 	size     int64 // bytes
 	urgent   bool  // it must not wait
 	replaces bool  // see change.Change
+	finishes bool  // see Finisher; it is looked up only past the Stop
 }
 
 // mayOverrun reports whether the write goes on like a delivery, because what it replaces may be just what fills the store.
@@ -215,6 +233,9 @@ func (w *SizeWatch) tryClaim(l *setLimits, r request) verdict {
 	room := l.Stop - level - max(0, size-l.Slack)
 	if r.mayOverrun(l) {
 		room = l.Overrun - level
+	}
+	if r.finishes {
+		room = max(room, l.FollowUps-level-size)
 	}
 	if others <= room && level+others <= l.Look {
 		return fits
@@ -244,7 +265,10 @@ func (w *SizeWatch) claim(ctx context.Context, r request) error {
 		switch {
 		case v == fits:
 			return nil
-		case v == tooLong && l.Stuck && !r.mayOverrun(l) && waiting.believes(w, l):
+		case v == tooLong && !r.finishes && w.finisherOf(ctx) != nil:
+			r.finishes = true
+			continue
+		case v == tooLong && l.Stuck && !r.mayOverrun(l) && waiting.believes(w, l, r):
 			return l.Full
 		case v == tooLong && !mayWait:
 			return &change.RoomError{Size: size, Replaces: r.replaces}
@@ -283,9 +307,12 @@ func (r *roomWait) want(w *SizeWatch, bytes int64) {
 }
 
 // believes reports whether limits are recent enough to refuse the write.
-func (r *roomWait) believes(w *SizeWatch, l *setLimits) bool {
+func (r *roomWait) believes(w *SizeWatch, l *setLimits, of request) bool {
 	if !r.began.IsZero() {
 		return l.Number > r.look
+	}
+	if of.finishes { // earlier jobs have just ended
+		return false
 	}
 	if w.doubted.Load() >= l.Number {
 		return time.Now().Before(l.Rested)

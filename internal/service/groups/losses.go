@@ -23,7 +23,7 @@ type Taking struct {
 func (s *Service) Losses(ctx context.Context, t Taking) (losses []missed.Loss, _ error) {
 	spans := map[pops.Key][]backlog.Span{}
 	for _, k := range s.knownKeys() {
-		list := s.spansBehind(k, t)
+		list := s.spansBehind(k, s.takingOf(k, t))
 		if len(list) > 0 {
 			spans[k] = list
 		}
@@ -33,6 +33,7 @@ func (s *Service) Losses(ctx context.Context, t Taking) (losses []missed.Loss, _
 	}
 	err := admin.Look(ctx, s.Jobs, func(survey *admin.Survey) error {
 		for k, list := range spans {
+			t := s.takingOf(k, t)
 			v, err := survey.View(ctx, k)
 			if err != nil {
 				return err
@@ -53,6 +54,12 @@ func (s *Service) Losses(ctx context.Context, t Taking) (losses []missed.Loss, _
 		return nil
 	})
 	return losses, err
+}
+
+// takingOf returns what retention takes from one group.
+func (s *Service) takingOf(k pops.Key, t Taking) Taking {
+	t.Jobs = t.Jobs || s.Jobs.MayExpire(k)
+	return t
 }
 
 // knownKeys returns the groups that have offsets or an open work queue, and whose losses count.

@@ -254,8 +254,13 @@ func (e *Edit) move(j *board.Job, reject bool, lastError string) error {
 	return err
 }
 
+// chooseCopies decides whether the next retries are copies. A full store has no room for those, and they would make a job that may
+// expire young again.
+func (g *Group) chooseCopies() { g.SparesCopies = g.Store.Room().IsTight() || g.MayExpire(g.Key) }
+
 // expire lets the jobs whose time is over come again, as many as fit into one edit.
 func (g *Group) expire(ctx context.Context, now int64) error {
+	g.chooseCopies()
 	e := g.NewEdit()
 	for j := g.FirstDue(now); j != nil && !e.full(); j = g.FirstDue(now) {
 		switch {

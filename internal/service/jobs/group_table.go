@@ -267,7 +267,7 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	if err := s.awaitOwnRecords(ctx, lostAt); err != nil {
 		return nil, err
 	}
-	found, err := s.scan(ctx, false)
+	found, err := s.scan(ctx, len(add) > 0) // workers must be able to make room
 	if err != nil {
 		return nil, err
 	}

@@ -211,8 +211,8 @@ func (j *Joint) Commit(ctx context.Context) error {
 		return err
 	}
 	j.Draft.MayUse(j.Use)
-	j.Draft.Hurry()             // deletion may wait for the turn
-	if j.Store.KeepsLetters() { // a redrive must work in a store that is full of dead letters
+	j.Draft.Hurry()                                                                          // deletion may wait for the turn
+	if slices.ContainsFunc(j.Groups, func(g *Group) bool { return j.KeepsLetters(g.Key) }) { // a redrive must work in a store that is full of dead letters
 		j.Draft.Change().Replaces = true
 	}
 	j.offsets.markUnsaved()
@@ -269,7 +269,7 @@ func (s *Service) WithRoom(ctx context.Context, write func() error) error {
 		if !mustWait {
 			return err
 		}
-		if err := s.Store.AwaitRoom(ctx, short); err != nil {
+		if err := s.Store.Room().AwaitRoomFor(ctx, short); err != nil {
 			return err
 		}
 	}

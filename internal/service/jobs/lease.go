@@ -216,12 +216,13 @@ func (e *Edit) ack(j *board.Job) {
 
 // Retry ends the lease, and lets the job come again after a time. An exhausted job becomes a dead letter at once. cause may be nil.
 func (l Lease) Retry(ctx context.Context, after time.Duration, cause error) error {
-	lastError := errorText(cause)
+	lastError := l.errorText(cause)
 	return l.outlast(ctx, func(ctx context.Context) error { return l.retry(ctx, after, lastError) })
 }
 
 func (l Lease) retry(ctx context.Context, after time.Duration, lastError string) error {
 	return l.settle(ctx, func(g *Group, j *board.Job) error {
+		g.chooseCopies()
 		e := g.NewEdit()
 		copyIsDue := after == 0 && g.NeedsCopy(j)
 		moved := false
@@ -301,7 +302,7 @@ func (l Lease) Reject(ctx context.Context) error { return l.RejectFor(ctx, nil) 
 
 // RejectFor is Reject with a cause, which may be nil.
 func (l Lease) RejectFor(ctx context.Context, cause error) error {
-	lastError := errorText(cause)
+	lastError := l.errorText(cause)
 	return l.settle(ctx, func(g *Group, j *board.Job) error {
 		e := g.NewEdit()
 		err := e.move(j, true, lastError)
@@ -390,17 +391,24 @@ func (l Lease) freeKey() {
 // MaxErrorText limits the text of a failure, in bytes. With it, a check point still fits into the smallest segment.
 const MaxErrorText = 1024
 
+// shortErrorText is that limit in a full store. A put has paid for no more.
+const shortErrorText = 128
+
 // errorText returns the text of an error, which may be nil, in a form that a property can hold.
-func errorText(cause error) string {
+func (l Lease) errorText(cause error) string {
 	if cause == nil {
 		return ""
+	}
+	most := MaxErrorText
+	if l.group != nil && l.group.Store.Room().IsTight() {
+		most = shortErrorText
 	}
 	var text strings.Builder
 	for _, c := range fmt.Sprint(cause) { // unlike Error, it outlasts a nil pointer
 		if unicode.IsControl(c) && !strings.ContainsRune("\n\r\t", c) {
 			c = utf8.RuneError
 		}
-		if text.Len()+utf8.RuneLen(c) > MaxErrorText {
+		if text.Len()+utf8.RuneLen(c) > most {
 			break
 		}
 		text.WriteRune(c)

@@ -40,6 +40,7 @@ type Queue struct {
 	order    atomic.Uint32 // an Order
 	attempts atomic.Int64  // the limit, if the group remembers it
 	returned bool          // from Open; guarded by the turn
+	isLoose  atomic.Bool   // a crash may lose the group's first offset
 
 	resets    sync.Map // pops.QueueKey to the offset that was set from outside
 	hasResets atomic.Bool
@@ -268,6 +269,7 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 		if saveNow { // jobs must go on without the table, as on a full disk; the ticks try again
 			s.afterwardsLogged(s.Tables.SaveHabits)
 		}
+		s.Store.Room().Review()
 	}
 	if q.config.FromEnd && q.group.Load() == nil {
 		if err := s.startAtEnd(ctx, q.key); err != nil {
@@ -413,6 +415,8 @@ type Config struct {
 	Attempts    int
 	// ByPriority refuses a group that has an order.
 	ByPriority bool
+	// MayExpire lets retention take the jobs of a group that remembers its habits.
+	MayExpire bool
 	// FromEnd starts a new group at the end of the topic.
 	FromEnd bool
 	Order   board.Order
@@ -440,7 +444,7 @@ func (s *Service) recall(q *Queue, g *Group) error {
 }
 
 func (q *Queue) wish() listing.Wish {
-	return listing.Wish{Key: q.key, Order: q.config.Order, Attempts: q.config.Attempts, ByPriority: q.config.ByPriority}
+	return listing.Wish{Key: q.key, Order: q.config.Order, Attempts: q.config.Attempts, ByPriority: q.config.ByPriority, MayExpire: q.config.MayExpire}
 }
 
 // openQueues returns the open queues, in no order.

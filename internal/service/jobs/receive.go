@@ -85,6 +85,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		if thorough {
 			_ = g.Store.WaitTopics(ctx, q.read) // what is in the queues stays readable
 		}
+		crowded := g.Store.Room().AwaitCeiling(ctx)
 		changed := g.Throttle.Changed()
 		if req.Admit != nil {
 			if err := req.Admit(); err != nil {
@@ -101,7 +102,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 			q.sleep(ctx, g, nil, changed, time.After(delay))
 			continue
 		}
-		r, woken := round{Group: g, Request: *req, got: room[:0], thorough: thorough}, q.alarm(req)
+		r, woken := round{Group: g, Request: *req, got: room[:0], thorough: thorough, crowded: crowded}, q.alarm(req)
 		r.Max = granted
 		g.lockSoon()
 		if !g.recentlyActive.Load() { // it may have had no tick for long
@@ -130,6 +131,8 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		}
 		switch {
 		case r.again:
+		case !req.NoWait && crowded: // no event tells that there is room again
+			q.sleep(ctx, g, woken, changed, time.After(tickEvery))
 		case !req.NoWait:
 			q.sleep(ctx, g, woken, changed, nil)
 		case r.fenced && req.Thorough:
@@ -169,6 +172,7 @@ type round struct {
 	taker           *board.Taker // of its jobs, or nil
 	run             run
 	thorough        bool // it does not rely on the news
+	crowded         bool // the open jobs fill the store
 	stays           bool // the next round must begin with the present queue
 	yields, yielded bool // see collectInTurns
 	fenced          bool // it has stopped at the fence

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -73,10 +74,14 @@ func (s *Service) Name(ctx context.Context, d service.Deletion, live *service.Li
 		add(r, service.Need{})
 	}
 	for gq, j := range found.State.Open() { // a worker may have finished it, but a crash would take that back
-		add(pops.Range{Topic: gq.StoredTopic(), ID: gq.ID, From: j.Offset, To: j.Offset + 1}, service.Need{})
+		if !s.MayExpire(gq.Key) {
+			add(pops.Range{Topic: gq.StoredTopic(), ID: gq.ID, From: j.Offset, To: j.Offset + 1}, service.Need{})
+		}
 	}
 	for _, g := range groups {
-		g.name(live)
+		if !s.MayExpire(g.Key) {
+			g.name(live)
+		}
 	}
 	live.Notes, live.NotesFrom, live.NotesVoid = rd.Queue(names.JobsTopic, 0), pops.Journal(s.Source()).From, found.Void
 	return err
@@ -190,7 +195,7 @@ func (s *Service) endFinishedTimers(ctx context.Context) error {
 func (g *Group) recordBefore(ctx context.Context, before, acksBefore int64) error {
 	refused := g.SelectJobs(func(j *board.Job) bool { return j.State == board.Refused && j.Physical < acksBefore })
 	err := g.editEach(ctx, refused, (*Edit).finish)
-	if err := g.followResets(ctx); err != nil {
+	if err := g.followResets(ctx); err != nil || g.MayExpire(g.Key) {
 		return err
 	}
 	loose := g.SelectJobs(func(j *board.Job) bool { return isUnrecordedBefore(j, before) && !g.isRemoved(j) })
@@ -241,6 +246,9 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 		lower(s.Store.Reader().Queue(r.Topic, r.ID), r.From)
 	}
 	for _, g := range groups {
+		if s.MayExpire(g.Key) {
+			continue
+		}
 		g.mu.Lock()
 		for _, gq := range g.Queues {
 			for at := range gq.Jobs {
@@ -273,17 +281,32 @@ func (s *Service) SubscribeAll(ctx context.Context) error {
 		for _, q := range s.openQueues() {
 			q.subscribe()
 			if g := q.group.Load(); g != nil {
+				g.mu.Lock()
 				g.acceptFirstOffset()
+				g.mu.Unlock()
 			}
 		}
 		return nil
 	})
 }
 
-// acceptFirstOffset keeps a working group from taking the offset of its subscription for a reset.
+// rejoin protects the jobs that have arrived since the topic or the group of an open queue was deleted. The caller has the group
+// exclusively.
+func (q *Queue) rejoin(g *Group) {
+	if !q.isProtected() || g.Store.Progress().GroupOffsets(g.Topic, g.Name) != nil {
+		return
+	}
+	for in := range g.Store.Reader().Queues(g.Topic) {
+		if first, end := g.Store.Visible(in); first < end {
+			q.enrolLoosely()
+			g.acceptFirstOffset()
+			return
+		}
+	}
+}
+
+// acceptFirstOffset keeps a working group from taking the offset of its subscription for a reset. The caller has the group's lock.
 func (g *Group) acceptFirstOffset() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	for _, gq := range g.Queues {
 		if gq.Saved < 0 && g.storedOffset(gq) == 0 {
 			gq.Saved = 0
@@ -294,7 +317,11 @@ func (g *Group) acceptFirstOffset() {
 // subscribe only logs a failure: workers must be able to start on a full disk, or before their member leads.
 func (q *Queue) subscribe() {
 	s := q.Service
-	if q.config.FromEnd || !s.Store.KeepsUnconsumed() {
+	if q.config.FromEnd || !q.isProtected() && s.Store.GripOf(q.key) == service.NoGrip {
+		return
+	}
+	if !s.Store.HasRules() { // only a tool can delete, so the offset may wait for the next save
+		q.enrolLoosely()
 		return
 	}
 	secure := s.subscribe(q.key)
@@ -306,11 +333,6 @@ func (q *Queue) subscribe() {
 	})
 }
 
-// Finishes reports whether a batch finishes a job of a group whose topic@group matches.
-func Finishes(a Acks, match func(consumer string) bool) bool {
-	return slices.ContainsFunc(a.leases, func(l Lease) bool { return l.group != nil && match(l.group.String()) })
-}
-
 // PublishOffsets moves the offsets of the open groups past the jobs that are finished, ahead of the next tick.
 func (s *Service) PublishOffsets(ctx context.Context) {
 	s.Complain(s.Turn.Do(ctx, func() (err error) {
@@ -320,6 +342,7 @@ func (s *Service) PublishOffsets(ctx context.Context) {
 					if err := g.followResets(ctx); err != nil {
 						return err
 					}
+					q.rejoin(g)
 					return g.publish(ctx, g.ChangedQueues, false)
 				}))
 			}
@@ -336,12 +359,38 @@ func (s *Service) OpenKeys() (keys []pops.Key) {
 	return keys
 }
 
+// enrol gives a new group an offset, and reports whether it was new. A group exists while it has one.
+func (s *Service) enrol(k pops.Key) (isNew bool) {
+	isNew = len(s.Store.Progress().GroupOffsets(k.Topic, k.Name)) == 0
+	if isNew {
+		s.Store.Progress().SetOffset(k.Topic, k.Name, 0, 0)
+	}
+	return isNew
+}
+
+// enrolLoosely leaves the first offset to the next save, or to the first recorded job. The caller holds the turn.
+func (q *Queue) enrolLoosely() {
+	if s := q.Service; s.enrol(q.key) {
+		q.isLoose.Store(true)
+		s.offsets.markUnsaved()
+	}
+}
+
+// isProtected reports whether the queue asks retention to keep its unread jobs. A broker's consumers do not.
+func (q *Queue) isProtected() bool { return q.remembers() && !q.config.MayExpire }
+
+// MayExpire reports whether a group lets retention take its jobs.
+func (s *shared) MayExpire(k pops.Key) bool { return s.Tables.ExpiryOf(k) == listing.MayExpire }
+
+// KeepsLetters reports whether a limit on size must spare the dead letters of a group.
+func (s *shared) KeepsLetters(k pops.Key) bool {
+	return s.Store.GripOf(k) == service.PastLimits || s.MayExpire(k)
+}
+
 // subscribe makes a group known to a retention that keeps unconsumed messages, also after a kill or a change of leader.
 // The caller holds the turn, and calls secure after it.
 func (s *Service) subscribe(k pops.Key) (secure func() error) {
-	if len(s.Store.Progress().GroupOffsets(k.Topic, k.Name)) == 0 {
-		s.Store.Progress().SetOffset(k.Topic, k.Name, 0, 0)
-	}
+	s.enrol(k)
 	offsets := s.offsets.of(k)
 	if !s.offsets.isSaveCheap(len(offsets)) {
 		err := s.offsets.log(context.Background(), true, offsets...)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -57,12 +57,12 @@ type Store interface {
 	SyncLog() error
 	// ShareOffsets returns nil once any later leader would have the present offsets.
 	ShareOffsets() error
-	// KeepsUnconsumed reports whether retention keeps the messages that a group has not read.
-	KeepsUnconsumed() bool
-	// KeepsLetters reports whether retention keeps dead letters.
-	KeepsLetters() bool
-	// AwaitRoom waits until retention has made room for a change, as a put does.
-	AwaitRoom(ctx context.Context, short *change.RoomError) error
+	// GripOf returns how firmly a group holds its messages.
+	GripOf(k pops.Key) service.Grip
+	// HasRules reports whether the program has set any rule of retention.
+	HasRules() bool
+	// Room returns the limits on size.
+	Room() *write.SizeWatch
 	// Refusal returns an error if the store is closed or read-only.
 	Refusal() error
 }

@@ -21,10 +21,13 @@ type Unread struct {
 	Group  string
 }
 
-// Unconsumed returns the slowest group of each queue.
-func (k *Service) Unconsumed() map[*consumequeue.Queue]Unread {
+// Groups selects consumer groups.
+type Groups func(topic, group string) bool
+
+// Unconsumed returns the slowest of some groups in each queue.
+func (k *Service) Unconsumed(of Groups) map[*consumequeue.Queue]Unread {
 	slowest := map[*consumequeue.Queue]Unread{}
-	k.eachReader(func(q *consumequeue.Queue, u Unread) {
+	k.eachReader(of, func(q *consumequeue.Queue, u Unread) {
 		if other, ok := slowest[q]; !ok || u.Offset < other.Offset {
 			slowest[q] = u
 		}
@@ -32,15 +35,18 @@ func (k *Service) Unconsumed() map[*consumequeue.Queue]Unread {
 	return slowest
 }
 
-// eachReader visits each group in each queue that it reads. A group with an offset in one queue of a topic reads all of them.
+// eachReader visits some groups in each queue that they read. A group with an offset in one queue of a topic reads all of them.
 // Retry topics are the exception, because earlier releases have parked jobs in a queue that nobody reads.
-func (k *Service) eachReader(visit func(*consumequeue.Queue, Unread)) {
+func (k *Service) eachReader(of Groups, visit func(*consumequeue.Queue, Unread)) {
 	seen := map[[2]string]bool{}
 	for _, o := range k.store.Progress().List() {
 		if names.OfStore(o.Topic) || seen[[2]string{o.Topic, o.Group}] {
 			continue
 		}
 		seen[[2]string{o.Topic, o.Group}] = true
+		if !of(o.Topic, o.Group) {
+			continue
+		}
 		offsets := k.store.Progress().GroupOffsets(o.Topic, o.Group)
 		for q := range k.store.Reader().Queues(o.Topic) {
 			if at, reads := offsets[q.ID()]; reads || !strings.HasPrefix(q.Topic(), names.RetryPrefix) {
@@ -52,8 +58,8 @@ func (k *Service) eachReader(visit func(*consumequeue.Queue, Unread)) {
 
 // Laggards returns each topic@group that has yet to consume a message before a physical offset, in order. A retry of a job counts
 // for its topic.
-func (k *Service) Laggards(before int64) (consumers []string) {
-	k.eachReader(func(q *consumequeue.Queue, u Unread) {
+func (k *Service) Laggards(before int64, of Groups) (consumers []string) {
+	k.eachReader(of, func(q *consumequeue.Queue, u Unread) {
 		if !k.store.Encoder().Compacted.Has(q.Topic()) && k.firstFrom(q, u.Offset) < before {
 			key, _ := pops.KeyOf(q.Topic(), u.Group)
 			consumers = append(consumers, key.String())
@@ -61,6 +67,23 @@ func (k *Service) Laggards(before int64) (consumers []string) {
 	})
 	slices.Sort(consumers)
 	return slices.Compact(consumers)
+}
+
+// Backlog returns how many messages the offsets of some groups have yet to pass, and how many of those groups read each topic.
+func (k *Service) Backlog(of Groups) (messages int64, readers map[string]int64) {
+	readers = map[string]int64{}
+	counted := func(topic, group string) bool {
+		selected := of(topic, group)
+		if selected {
+			readers[topic]++
+		}
+		return selected
+	}
+	k.eachReader(counted, func(q *consumequeue.Queue, u Unread) {
+		first, _ := k.bounds(q)
+		messages += max(0, q.NextOffset()-max(first, u.Offset))
+	})
+	return messages, readers
 }
 
 // firstFrom returns the physical offset of a queue's first message from a queue offset on, or math.MaxInt64. If a unit does not lead

@@ -21,10 +21,10 @@ type obstacle struct {
 func (r *Retainer) recordBlocked(run *expiry, err error) {
 	start, _ := r.files.Log.Bounds()
 	var groups []string
-	if run.keptForGroup {
+	if run.keptForGroup || run.Kept.Jobs > 0 {
 		end := start + r.files.Log.SegmentSize()
-		groups = slices.Compact(slices.Sorted(slices.Values(append(r.store.Laggards(end), r.store.Workers(start, end)...))))
-		run.caughtUp = len(groups) == 0
+		groups = slices.Compact(slices.Sorted(slices.Values(append(r.store.Laggards(end, service.PastAge), r.store.Workers(0, end)...))))
+		run.caughtUp = run.keptForGroup && len(groups) == 0
 	}
 	switch {
 	case run.Kept != (service.Counts{}), len(groups) > 0, errors.Is(err, syscall.ENOSPC):
@@ -50,7 +50,7 @@ func (r *Retainer) Explain(err error) error {
 		if more := len(blocked.groups) - mostNamed; more > 0 {
 			named += fmt.Sprintf(" and %d more", more)
 		}
-		err = fmt.Errorf("%w; the oldest files have messages that a group has not finished (%s): let it catch up, or delete it if it is gone", err, named)
+		err = fmt.Errorf("%w; the oldest files have messages that a group has not finished (%s): let it catch up, raise the limit, or delete the group if it is gone", err, named)
 		if blocked.Counts == (service.Counts{}) {
 			return err
 		}

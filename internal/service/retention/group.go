@@ -22,7 +22,7 @@ func (r *Retainer) ExpireAgreed(ctx context.Context, before int64, sum uint64) e
 	if start, _ := r.files.Log.Bounds(); run.agreed <= start { // a sweep must not take the queues of a list that has yet to come
 		return nil
 	}
-	if r.watchesSize() || r.Rules().refuses() {
+	if r.watchesSize() || r.refuses() {
 		run.files = 0 // a follower must keep up with its leader
 	}
 	return r.expire(ctx, run)

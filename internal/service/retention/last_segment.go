@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -84,7 +85,7 @@ func (r *Retainer) hasMessagesFrom(physical int64) bool {
 
 // leavesCheaply reports whether the empty rest of a segment would burden nobody.
 func (r *Retainer) leavesCheaply() bool {
-	isTight := r.Rules().refuses() && r.mark() < 2*r.files.Log.SegmentSize()
+	isTight := r.refuses() && r.mark() < 2*r.files.Log.SegmentSize()
 	return r.store.MayLeave() && !r.Readers.Expected.Load() && !isTight && !r.isExposed(false)
 }
 
@@ -145,8 +146,11 @@ func (r *Retainer) isWorthLeaving(ctx context.Context, run *expiry, f mappedfile
 
 // isUnread reports whether a group keeps a message before a physical offset from a demand.
 func (r *Retainer) isUnread(d demand, before int64) bool {
-	yields := r.Rules().RefuseWhenFull || r.Rules().KeepUnconsumed && d.excess <= 0
-	return yields && !d.force && len(r.store.Laggards(before)) > 0
+	least := service.PastAge
+	if d.excess > 0 {
+		least = service.PastLimits
+	}
+	return !d.force && len(r.store.Laggards(before, least)) > 0
 }
 
 // isDead reports whether removals have left so little of the only segment that a pass would take it. It also keeps the files of

@@ -29,6 +29,7 @@ type survey struct {
 	start    int64                    // of the log
 	aged     int64                    // end of the segments that have the demand's age
 	reach    int64                    // a pass looks for dead bytes before it
+	price    int64                    // see Retainer.copiesPerByte
 	mayKeep  bool                     // new kept files are allowed
 
 	served  []served
@@ -42,12 +43,13 @@ type served struct {
 	kept.Span
 	queue  *consumequeue.Queue
 	young  int64           // the first that neither its topic's age takes, nor the age of kept messages
-	unread removals.Unread // math.MaxInt64 if no group keeps any
+	unread removals.Unread // the first that a group keeps past an age, or math.MaxInt64
+	firm   removals.Unread // the same for a limit on size
 }
 
 // newSurvey returns nil if a demand leaves nothing to look for.
 func (r *Retainer) newSurvey(d demand, seeksDead bool) (*survey, error) {
-	s := &survey{Retainer: r, demand: d, segments: r.fullSegments(), namedTo: -1}
+	s := &survey{Retainer: r, demand: d, segments: r.fullSegments(), namedTo: -1, price: r.copiesPerByte()}
 	var end int64
 	s.start, end = r.files.Log.Bounds()
 	if end == 0 { // a late copy gets its kept files before its log, so they would all seem to be in the log
@@ -73,18 +75,15 @@ func (r *Retainer) newSurvey(d demand, seeksDead bool) (*survey, error) {
 
 // findServed lists the queues that have messages for consumers.
 func (s *survey) findServed() error {
-	unread := s.store.Unconsumed()
+	unread, pastAge, pastLimits := s.store.Unconsumed(service.NoGrip), s.keptBy(service.PastAge), s.keptBy(service.PastLimits)
 	for q := range s.files.Queues.All() {
-		in := served{Span: s.store.Served(q), queue: q, unread: removals.Unread{Offset: math.MaxInt64}}
+		in := served{Span: s.store.Served(q), queue: q, unread: pastAge(q), firm: pastLimits(q)}
 		u, isRead := unread[q]
 		if isRead && strings.HasPrefix(q.Topic(), names.RetryPrefix) { // a retry is dead once its group has read it
 			in.From = max(in.From, u.Offset)
 		}
 		if in.From >= in.To {
 			continue
-		}
-		if isRead && s.Rules().KeepUnconsumed && !s.force {
-			in.unread = u
 		}
 		if err := s.findYoung(&in); err != nil {
 			return err
@@ -95,6 +94,17 @@ func (s *survey) findServed() error {
 		s.reach = max(s.reach, s.young+s.files.Log.SegmentSize())
 	}
 	return nil
+}
+
+// keptBy returns a function that finds the first message of a queue that a group of at least some grip keeps.
+func (s *survey) keptBy(least service.Grip) func(*consumequeue.Queue) removals.Unread {
+	slowest := s.store.Unconsumed(least)
+	return func(q *consumequeue.Queue) removals.Unread {
+		if u, ok := slowest[q]; ok && !s.force {
+			return u
+		}
+		return removals.Unread{Offset: math.MaxInt64}
+	}
 }
 
 // findYoung applies the ages that go by single messages. Trims apply that of a topic too, but they stop at an open job.
@@ -190,15 +200,15 @@ func (s *survey) firstLive(in *served, cutoff int64, set *liveSet) (int64, error
 	byAge, err1 := s.offsetAt(in.queue, s.aged)
 	bySize, err2 := s.offsetAt(in.queue, cutoff)
 	byAge = max(byAge, in.young)
-	from := max(in.From, min(byAge, in.unread.Offset), bySize)
-	if s.Rules().RefuseWhenFull {
-		from = max(in.From, min(from, in.unread.Offset))
+	from := max(in.From, min(byAge, in.unread.Offset), min(bySize, in.firm.Offset))
+	keeper, refusesPuts := in.unread, s.excess > 0 && in.firm.Offset < in.To
+	if refusesPuts {
+		keeper = in.firm
 	}
-	refusesPuts := s.Rules().RefuseWhenFull && s.excess > 0
-	if unread := max(from, in.unread.Offset); unread < in.To && (refusesPuts || unread < max(byAge, bySize)) {
+	if unread := max(from, keeper.Offset); unread < in.To && (refusesPuts || unread < max(byAge, bySize)) {
 		_, u, _ := s.engine.Reader.NextUnit(in.queue, unread, in.To) // after a failure it may be the oldest
 		if u.PhysicalOffset < set.unreadAt {
-			set.unreadAt, set.unreadBy = u.PhysicalOffset, in.queue.Topic()+"@"+in.unread.Group
+			set.unreadAt, set.unreadBy = u.PhysicalOffset, in.queue.Topic()+"@"+keeper.Group
 		}
 	}
 	return from, cmp.Or(err1, err2)

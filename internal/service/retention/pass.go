@@ -35,7 +35,7 @@ func (p *plan) deletion(run *expiry, before int64) service.Deletion {
 // pass plans one pass and carries it out, unless the run is dry.
 func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 	d := run.demand()
-	if r.Rules().KeepUnconsumed && !run.dry && (d.age > 0 || d.excess > 0) {
+	if !run.dry && (d.age > 0 || d.excess > 0) {
 		r.store.PublishOffsets(ctx)
 	}
 	s, err := r.newSurvey(d, run.seeksDead || d.excess > 0)
@@ -326,15 +326,14 @@ func (p *plan) explain(run *expiry, wanted int64, failure error) {
 	}
 }
 
-// noteOvertaken precedes a pass. Its result follows it, and records if a limit has taken what KeepUnconsumed keeps.
+// noteOvertaken precedes a pass. Its result follows it, and records if a limit or force has taken what a group keeps.
 func (p *plan) noteOvertaken(run *expiry) func() {
 	var consumers []string
-	if rules := p.Rules(); rules.KeepUnconsumed && (p.force || p.cutoff > 0 && !rules.RefuseWhenFull) {
-		taken := p.cutoff
-		if p.force {
-			taken = max(taken, p.aged)
-		}
-		consumers = p.store.Laggards(min(taken, p.boundary()))
+	if p.force {
+		consumers = p.store.Laggards(min(max(p.cutoff, p.aged), p.boundary()), service.PastAge)
+	} else if taken := min(p.cutoff, p.boundary()); taken > 0 {
+		spared := p.store.Laggards(taken, service.PastLimits)
+		consumers = slices.DeleteFunc(p.store.Laggards(taken, service.PastAge), func(c string) bool { return slices.Contains(spared, c) })
 	}
 	files := len(run.Files)
 	return func() {

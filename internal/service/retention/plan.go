@@ -143,7 +143,7 @@ func (p *plan) hasOnlyNotes() bool {
 // score says how much it pays to free some bytes, of which some are live.
 func (p *plan) score(bytes, live int64) int64 {
 	if p.excess > 0 && !p.isFull() { // a full disk has only its reserve for the copies
-		return bytes - live - live/3
+		return bytes - live - live/p.price
 	}
 	return bytes - 2*live
 }

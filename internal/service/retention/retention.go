@@ -43,10 +43,12 @@ type Store interface {
 	LastRemoval() int64
 	// Served returns the queue offsets of the messages that consumers need from the log and the kept files.
 	Served(q *consumequeue.Queue) kept.Span
-	// Unconsumed returns the slowest group of each queue that has one.
-	Unconsumed() map[*consumequeue.Queue]removals.Unread
-	// Laggards returns each topic@group that has yet to consume a message before a physical offset.
-	Laggards(before int64) []string
+	// Unconsumed returns the slowest group of each queue, among those with at least some grip.
+	Unconsumed(least service.Grip) map[*consumequeue.Queue]removals.Unread
+	// Laggards returns each topic@group of at least some grip that has yet to consume a message before a physical offset.
+	Laggards(before int64, least service.Grip) []string
+	// Jobs returns how many jobs of protected work queues have no record yet, and how many such groups work on each topic.
+	Jobs() (unrecorded int64, groups map[string]int64)
 	// Workers returns each topic@group that has an open job between two physical offsets.
 	Workers(from, to int64) []string
 	// PublishOffsets brings the offsets of work queues up to date.
@@ -128,6 +130,8 @@ type Retainer struct {
 	blocked atomic.Pointer[obstacle] // what has ended the last deletion, or nil
 	gauge   gauge
 
+	jobCosts atomic.Pointer[map[string]int64] // see write.Limits.JobCost; never nil
+
 	overtaken  atomic.Pointer[string]
 	unfinished atomic.Bool // the last run has met a file in use
 	hadRound   atomic.Bool // a round has ended since Open
@@ -153,6 +157,7 @@ func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 		trimmedTo: -1, sweptTo: -1, unreadable: map[uint64]bool{}, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
 	}
 	r.rules.Store(rules)
+	r.jobCosts.Store(new(map[string]int64))
 	r.Size.Exceeded, r.Size.End = make(chan struct{}, 1), f.Log.Queue().Written
 	r.measure(true)
 	r.Size.Set(write.NoLimits())
@@ -334,7 +339,7 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	err := r.store.TrimAged(ctx)
 	err = cmp.Or(r.expire(ctx, run), err)
 	r.applyRefuseRatio()
-	if r.Rules().refuses() {
+	if r.refuses() {
 		r.ArmSizeWatch(true)
 	}
 	return run.Result, err

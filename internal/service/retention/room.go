@@ -9,6 +9,97 @@ import (
 )
 
 // This file says how long the log may be under the limits that refuse puts.
+//
+// # The account of jobs
+//
+// A job that fails or takes long writes a check point, and nothing may refuse that. So its put pays for one in advance. Each further
+// attempt replaces the check point, and leaves only garbage. In a full store a retry copies no message, and keeps only a short text
+// of its error. With a limit of 100:
+//
+//	the files                       at most 100, or puts fail
+//	the same, and what jobs owe     at most 133, or puts fail
+//	the puts of handlers            may add 15 to both, because their jobs become garbage
+//	the files, while workers work   at most 138, or the workers wait for a pass; see write.SizeWatch.AwaitCeiling
+//
+// The rest up to 150 is for the kept file that a pass writes before it deletes. For example, a million jobs of 100 bytes take 210 MB
+// and owe 1,000. So they need a limit of 910 MB, and the directory has 210 unless they fail.
+//
+// A group that begins on a backlog has not paid. Once its check points take the files to 105, it finishes those jobs before it
+// reads on.
+
+// jobCost is the bytes of a check point with a short error, with its unit, its key and its place in RocketMQ's timer log.
+const jobCost = 1000
+
+// These are percentages of a limit; see the table above.
+const (
+	ofJobs      = 33
+	ofPressure  = 105 // from here on, passes free garbage at a higher price
+	ofFollowUps = 115
+	ofCeiling   = 138
+)
+
+// refuses reports whether a limit on size may refuse puts.
+func (r *Retainer) refuses() bool { return r.Rules().MaxDisk > 0 || r.refusesAtMaxBytes() }
+
+func (r *Retainer) refusesAtMaxBytes() bool {
+	return r.Rules().MaxBytes > 0 && (r.Rules().RefuseWhenFull || len(*r.jobCosts.Load()) > 0)
+}
+
+// limit returns the lower of the limits that refuse puts.
+func (r *Retainer) limit() int64 {
+	if rules := r.Rules(); r.refusesAtMaxBytes() && (rules.MaxDisk == 0 || rules.MaxBytes < rules.MaxDisk) {
+		return rules.MaxBytes
+	}
+	return r.Rules().MaxDisk
+}
+
+// lengthAt returns the length of the log at which the store takes a percentage of a limit that refuses puts. It may be negative.
+func (r *Retainer) lengthAt(percent int64) int64 {
+	length, segment := int64(unlimited), r.files.Log.SegmentSize()
+	share := func(limit int64) int64 { return min(limit/100, unlimited/percent) * percent }
+	if limit := r.Rules().MaxDisk; limit > 0 {
+		length = share(limit) - r.others() - segment // the one that is made ahead
+	}
+	if r.refusesAtMaxBytes() {
+		length = min(length, share(r.Rules().MaxBytes)-r.files.Kept.List().Bytes())
+	}
+	return length - segment // the last one takes all its blocks
+}
+
+// countJobs brings the account of jobs up to date.
+func (r *Retainer) countJobs() {
+	unrecorded, costs := int64(0), map[string]int64(nil)
+	if r.Rules().MaxDisk > 0 || r.Rules().MaxBytes > 0 {
+		unrecorded, costs = r.store.Jobs()
+	}
+	for topic := range costs {
+		costs[topic] *= jobCost
+	}
+	r.jobCosts.Store(&costs)
+	r.Size.Owed.Store(unrecorded*jobCost - r.limit()/100*ofJobs)
+}
+
+// length returns the bytes of the log.
+func (r *Retainer) length() int64 {
+	start, _ := r.files.Log.Bounds()
+	return r.files.Log.Queue().Written() - start
+}
+
+// owing returns the bytes of the log's room that jobs will need.
+func (r *Retainer) owing() int64 { return max(0, r.Size.Owed.Load()) }
+
+// copiesPerByte returns how many live bytes a pass may copy for each dead one that it frees, while a limit wants room. Work that
+// nothing refuses may have taken the log far past that limit. Then the price matters less than the bound.
+func (r *Retainer) copiesPerByte() int64 {
+	switch {
+	case !r.refuses():
+	case r.length() > r.lengthAt(ofCeiling)-2*r.files.Log.SegmentSize():
+		return 32
+	case r.length()+r.owing() > r.lengthAt(ofPressure):
+		return 8
+	}
+	return 3
+}
 
 // step returns the bytes of the log that one pass has time to delete, between the mark and the stop of puts. Each pass costs a look
 // at all that is pending, so small segments go several at a time.
@@ -41,7 +132,7 @@ func (r *Retainer) diskRoom() int64 {
 
 // bytesRoom is room for MaxBytes.
 func (r *Retainer) bytesRoom() int64 {
-	if !r.Rules().refusesAtMaxBytes() {
+	if !r.refusesAtMaxBytes() {
 		return unlimited
 	}
 	segment := r.files.Log.SegmentSize()
@@ -60,11 +151,10 @@ func (r *Retainer) mark() int64 { return r.room() - r.slack() - r.step() }
 
 // overMark returns by how much the log is longer than the mark, with the writes that wait for room.
 func (r *Retainer) overMark() int64 {
-	if !r.Rules().refuses() {
+	if !r.refuses() {
 		return 0
 	}
-	start, _ := r.files.Log.Bounds()
-	length := r.files.Log.Queue().Written() - start // before Wanted, which a write leaves before it is appended
+	length := r.length() + r.owing() // before Wanted, which a write leaves before it is appended
 	return length + r.Size.Wanted.Load() - r.mark()
 }
 
@@ -73,9 +163,8 @@ func (r *Retainer) overBudget() bool { return r.overMark() > 0 }
 
 // passesStop reports whether the log is too long for the next put, or for those that wait.
 func (r *Retainer) passesStop() bool {
-	start, _ := r.files.Log.Bounds()
-	length := r.files.Log.Queue().Written() - start
-	return r.Rules().refuses() && length+r.Size.Wanted.Load() > r.room()-r.slack()
+	length := r.length() + r.owing()
+	return r.refuses() && length+r.Size.Wanted.Load() > r.room()-r.slack()
 }
 
 // largestWrite returns the bytes of the largest write that would outlast the next cleaning. One message always may be tried.
@@ -86,9 +175,13 @@ func (r *Retainer) largestWrite() int64 {
 
 // errLimit returns the error for a put at the limit.
 func (r *Retainer) errLimit() error {
-	if r.bytesRoom() < r.diskRoom() {
-		return fmt.Errorf("puts are refused, because %w, Retention.MaxBytes of %d bytes", change.ErrLimit, r.Rules().MaxBytes)
+	forJobs := ""
+	if owing := r.owing(); owing > 0 {
+		forJobs = fmt.Sprintf("; %d bytes are set aside for the retries of jobs", owing)
 	}
-	return fmt.Errorf("puts are refused, because %w, Retention.MaxDisk of %d bytes, of which %d are outside the log",
-		change.ErrLimit, r.Rules().MaxDisk, r.others())
+	if r.bytesRoom() < r.diskRoom() {
+		return fmt.Errorf("puts are refused, because %w, Retention.MaxBytes of %d bytes%s", change.ErrLimit, r.Rules().MaxBytes, forJobs)
+	}
+	return fmt.Errorf("puts are refused, because %w, Retention.MaxDisk of %d bytes, of which %d are outside the log%s",
+		change.ErrLimit, r.Rules().MaxDisk, r.others(), forJobs)
 }

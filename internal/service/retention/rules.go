@@ -53,11 +53,6 @@ func (r *Rules) Automatic() bool {
 	return r.MaxAge > 0 || r.MaxBytes > 0 || r.MaxDisk > 0 || r.byDisk() || r.TopicAge != nil
 }
 
-// refuses reports whether a limit on size may refuse puts.
-func (r *Rules) refuses() bool { return r.MaxDisk > 0 || r.refusesAtMaxBytes() }
-
-func (r *Rules) refusesAtMaxBytes() bool { return r.RefuseWhenFull && r.MaxBytes > 0 }
-
 // Garbage returns how many bytes of replaced messages the compacted topics may keep, or 0 for any number.
 func (r *Rules) Garbage() int64 { return r.MaxDisk / 16 }
 

@@ -159,7 +159,7 @@ func (r *Retainer) deleteAgreed(ctx context.Context, run *expiry) error {
 // showProgress lets the puts that wait for room go on during a long run.
 func (r *Retainer) showProgress() {
 	r.Size.Steps.Add(1)
-	if r.Rules().refuses() {
+	if r.refuses() {
 		r.ArmSizeWatch(true)
 	}
 }

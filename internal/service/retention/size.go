@@ -10,7 +10,7 @@ import (
 
 // watchesSize reports whether MaxBytes acts at once, instead of in rounds, and refuses no put.
 func (r *Retainer) watchesSize() bool {
-	return r.Rules().MaxBytes > 0 && r.Rules().FilesPerRound == 0 && !r.Rules().RefuseWhenFull
+	return r.Rules().MaxBytes > 0 && r.Rules().FilesPerRound == 0 && !r.refusesAtMaxBytes()
 }
 
 // sizeLimit returns the greatest end at which the log is within MaxBytes. Its last segment counts in full.
@@ -38,7 +38,11 @@ type look struct {
 	began  time.Time
 }
 
-func (r *Retainer) beginLook() look { return look{r.Size.BeginLook(), time.Now()} }
+func (r *Retainer) beginLook() look {
+	l := look{r.Size.BeginLook(), time.Now()}
+	r.countJobs()
+	return l
+}
 
 // arm is ArmSizeWatch after a run.
 func (r *Retainer) arm(works bool, since look) {
@@ -56,8 +60,9 @@ func (r *Retainer) arm(works bool, since look) {
 		l.Wake, l.Stall = limit, limit+max(2*segment, r.Rules().MaxBytes/8)
 	}
 	l.Charged = r.Size.Charged.Load()
-	if r.Rules().refuses() {
-		r.addStop(&l, end, works, since)
+	if r.refuses() {
+		r.addStop(&l, end+r.owing(), works, since)
+		r.addCeiling(&l, end)
 	}
 	r.Size.Set(l)
 }
@@ -94,9 +99,24 @@ func (r *Retainer) addStop(l *write.Limits, end int64, works bool, since look) {
 	}
 }
 
+// addCeiling adds the limits for jobs. If deletion cannot keep the log below the ceiling, the open jobs go on in small steps.
+func (r *Retainer) addCeiling(l *write.Limits, end int64) {
+	start, _ := r.files.Log.Bounds()
+	l.JobCost = *r.jobCosts.Load()
+	l.FollowUps = max(l.Stop+l.Slack, start+r.lengthAt(ofFollowUps)) // a small limit still has two segments
+	l.Ceiling = max(l.FollowUps, start+r.lengthAt(ofCeiling)-r.files.Log.SegmentSize()) // a pass writes before it deletes
+	l.Crowded = l.Ceiling
+	if l.Stuck && end > l.Ceiling {
+		l.Ceiling = end + l.Slack/4
+	}
+	if isOverdrawn := end+r.Size.Owed.Load() > l.FollowUps; isOverdrawn {
+		l.Crowded = start + r.lengthAt(ofPressure)
+	}
+}
+
 // nextLook returns the time after which the sizes need another look, without a put or a round.
 func (r *Retainer) nextLook() (pause time.Duration, needed bool) {
-	if r.Rules().refuses() || r.isFull() {
+	if r.refuses() || r.isFull() {
 		return min(r.Rules().Every, time.Second), true
 	}
 	return r.Rules().Every, r.tooLong()

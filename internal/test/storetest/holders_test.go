@@ -24,6 +24,7 @@ type depot struct {
 	*rocketstore.Store
 	disk *memfs.FS
 	opts rocketstore.Options
+	jobs workqueue.Options
 }
 
 const depotSegment = 64 << 10
@@ -114,7 +115,7 @@ func (d *depot) arrived(topic string) (all []string) {
 }
 
 func (d *depot) withJobs(use func(q *workqueue.Queue, receive func() []*workqueue.Job)) {
-	q, err := workqueue.Open(d.Store, "Jobs", "g", nil)
+	q, err := workqueue.Open(d.Store, "Jobs", "g", &d.jobs)
 	require.NoError(d, err)
 	use(q, func() []*workqueue.Job {
 		soon, cancel := context.WithTimeout(d.Context(), 5*time.Second)

@@ -23,6 +23,7 @@ func TestMissedCountsTheJobsThatALimitTakes(t *testing.T) {
 	const jobs = 1000
 	inDepot(t, limitedTo(2<<20, ""), func(d *depot) {
 		received := 0
+		d.jobs.MayExpire = true
 		d.withJobs(func(_ *workqueue.Queue, receive func() []*workqueue.Job) {
 			for range jobs {
 				d.put(&message.Message{Topic: "Jobs", Body: make([]byte, jobSize)})

@@ -83,7 +83,7 @@ func TestStateMachineChangesOnlyThroughItsGroup(t *testing.T) {
 		require.Equal(t, "T "+names.OpTopic, <-g.changes)
 		put(message.PropertyDelay, "1")
 		put(message.PropertyDelay, "1")
-		time.Sleep(2*time.Minute + time.Second)
+		time.Sleep(2*time.Minute + 2*time.Second)
 		require.Empty(t, g.changes, "a follower neither delivers nor deletes")
 		go g.machine.Lead(t.Context())
 		require.Equal(t, "T T progress", <-g.changes)

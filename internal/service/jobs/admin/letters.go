@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -14,13 +15,15 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Under back pressure, a dead letter is work that an operator has yet to look at, so a limit must not take it. Retention keeps it
+// A dead letter of a work queue is work that an operator has yet to look at, so a limit must not take it. Retention keeps it
 // until it is redriven, cancelled or too old.
 
 // Letters is the [service.Holder] of the dead letters.
 type Letters struct {
 	service.Passive
 	Jobs *jobs.Service
+	// Count receives the number of a work queue's letters that a pass has taken.
+	Count func(k pops.Key, n int)
 }
 
 // letters holds some dead letters by group and topic, in the order of their queue.
@@ -94,11 +97,11 @@ func (h Letters) selectLetters(list []backlog.Copy, before int64, maxAge time.Du
 
 // Name adds the dead letters that must stay. Those who read their topic still see them, so all later letters stay too.
 func (h Letters) Name(ctx context.Context, d service.Deletion, live *service.Live) error {
-	if !h.Jobs.Store.KeepsLetters() {
-		return nil
-	}
 	found, err := h.lettersBefore(ctx, d.Before, d.MaxAge)
 	for k, list := range found {
+		if !h.Jobs.KeepsLetters(k) {
+			continue
+		}
 		q := h.Jobs.Store.Reader().Queue(k.DeadLetters(), 0)
 		for _, c := range list {
 			live.Add(q, service.Need{From: c.At, To: c.At + 1, Each: service.Counts{Jobs: 1}, Served: true})
@@ -110,15 +113,21 @@ func (h Letters) Name(ctx context.Context, d service.Deletion, live *service.Liv
 	return err
 }
 
-// BeginPass returns a function that logs the dead letters that the pass has taken. No count shows them afterwards.
+// BeginPass returns a function that logs the dead letters that the pass has taken.
 func (h Letters) BeginPass(ctx context.Context, d service.Deletion) (end func()) {
 	found, _ := h.lettersBefore(ctx, d.Before, 0) // Name reports a failure that matters
 	return func() {
 		for k, list := range found {
 			list = slices.DeleteFunc(list, func(c backlog.Copy) bool { return !hasExpired(h.Jobs, k, c) })
-			if len(list) > 0 {
-				h.Jobs.Logger.Warn("retention deletes dead letters", "topic", k.Topic, "group", k.Name, "letters", len(list))
+			if len(list) == 0 {
+				continue
 			}
+			level := slog.LevelWarn
+			if h.Jobs.KeepsLetters(k) {
+				level = slog.LevelError
+				h.Count(k, len(list))
+			}
+			h.Jobs.Logger.Log(ctx, level, "retention deletes dead letters", "topic", k.Topic, "group", k.Name, "letters", len(list))
 		}
 	}
 }

@@ -18,6 +18,8 @@ type Board struct {
 	Order       Order      // Unordered unless the group is open
 	maxAttempts func() int // nil unless the group is open
 
+	SparesCopies bool // a job whose time is over comes again from its record
+
 	Timeline   jobHeap[byDeadline]
 	spares     []*Job // finished jobs, to be used again
 	Lines      lineTable

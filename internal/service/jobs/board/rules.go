@@ -42,7 +42,7 @@ func (b *Board) NeedsCopy(j *Job) bool {
 	switch {
 	case !j.isReadable():
 		return true
-	case b.StaysInPlace(j):
+	case b.StaysInPlace(j), b.SparesCopies:
 		return false
 	case !b.IsOpen(): // a million messages may wait behind a key
 		return !j.InLine()

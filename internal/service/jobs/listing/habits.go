@@ -17,11 +17,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// A group's habits are its order and its limit of attempts in one topic. The group remembers them, so that a program that leaves
+// A group's habits are its order, its limit of attempts and its [Expiry] in one topic. The group remembers them, so that a program that leaves
 // them out cannot break an order, or give up on a job early. They are attributes in the table of groups, which reaches copies,
 // members, backups and exports:
 //
-//	"rocketstore.order.Orders": "key", "rocketstore.attempts.Orders": "5"
+//	"rocketstore.order.Orders": "key", "rocketstore.attempts.Orders": "5", "rocketstore.expiry.Orders": "never"
 //
 // A queue reads them whenever it gets its group, because another leader may have changed them. Each save writes the whole table.
 // So in a large table, new habits wait in memory like a listing: for a tick, or for the group's first recorded job.
@@ -29,6 +29,7 @@ import (
 const (
 	orderAttribute    = "rocketstore.order."
 	attemptsAttribute = "rocketstore.attempts."
+	expiryAttribute   = "rocketstore.expiry."
 
 	// cheapGroups is the number of groups up to which Open saves the table before it returns.
 	cheapGroups = 10
@@ -48,6 +49,7 @@ func strengthOf(o board.Order) int { return slices.Index(namedOrders, o) }
 type habit struct{ group, attribute string }
 
 func orderOf(k pops.Key) habit    { return habit{k.Name, orderAttribute + k.Topic} }
+func expiryOf(k pops.Key) habit   { return habit{k.Name, expiryAttribute + k.Topic} }
 func attemptsOf(k pops.Key) habit { return habit{k.Name, attemptsAttribute + k.Topic} }
 
 // Wish is what a queue asks for. The zero values of Order and Attempts keep what the group has.
@@ -57,6 +59,26 @@ type Wish struct {
 	Attempts int
 	// ByPriority refuses a group that has an order.
 	ByPriority bool
+	MayExpire  bool // unlike the others, each opening sets it anew
+}
+
+// Expiry says whether retention may take a group's jobs.
+type Expiry string
+
+// The values of expiryAttribute.
+const (
+	NoWorkQueue Expiry = "" // the group is one of cursors or of a broker
+	Protected   Expiry = "never"
+	MayExpire   Expiry = "allowed"
+)
+
+// ExpiryOf returns what a group has chosen. If that cannot be read, its jobs stay.
+func (ts *Tables) ExpiryOf(k pops.Key) Expiry {
+	text, err := ts.valueOf(expiryOf(k))
+	if e := Expiry(text); err == nil && (e == NoWorkQueue || e == MayExpire) {
+		return e
+	}
+	return Protected
 }
 
 // ChooseOrder returns the order that a queue has asked for, or else that of its group. With an error, it returns the strictest one that it
@@ -142,6 +164,11 @@ func (ts *Tables) Remember(w Wish, got board.Order) (saveNow bool) {
 	if w.Attempts > 0 {
 		note(attemptsOf(w.Key), strconv.Itoa(w.Attempts))
 	}
+	expiry := Protected
+	if w.MayExpire {
+		expiry = MayExpire
+	}
+	note(expiryOf(w.Key), string(expiry))
 	listed, _ := ts.listedGroups.Get()
 	return changed && listed.count <= cheapGroups
 }
