@@ -1,0 +1,40 @@
+package workqueue_test
+
+import (
+	"log/slog"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+const smallSegment = 4096
+
+// openUnderMaxBytes puts some jobs, and then sets a limit of some segments.
+func openUnderMaxBytes(t *testing.T, jobs int, segments int64) *workqueue.Queue {
+	s, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: smallSegment, Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = s.Abandon() })
+	q, err := workqueue.Open(s, "Jobs", "workers", nil)
+	require.NoError(t, err)
+	for range jobs {
+		_, err := s.Put(t.Context(), &message.Message{Topic: "Jobs", Body: make([]byte, 500)})
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.SetRetention(t.Context(), rocketstore.Retention{MaxBytes: segments * smallSegment}))
+	synctest.Wait()
+	return q
+}
+
+func TestWorkersGetJobsUnderALimitOfOneSegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got, err := openUnderMaxBytes(t, 1, 1).TryReceive(t.Context(), 1)
+		require.NoError(t, err)
+		require.Len(t, got, 1)
+	})
+}
