@@ -1,9 +1,11 @@
 package workqueue_test
 
 import (
+	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,5 +38,22 @@ func TestWorkersGetJobsUnderALimitOfOneSegment(t *testing.T) {
 		got, err := openUnderMaxBytes(t, 1, 1).TryReceive(t.Context(), 1)
 		require.NoError(t, err)
 		require.Len(t, got, 1)
+	})
+}
+
+func TestAFailedJobDoesNotHoldUpAStoreThatIsPastItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const jobs = 100
+		q := openUnderMaxBytes(t, jobs, 4)
+		for i := range jobs {
+			got, err := q.TryReceive(t.Context(), 1)
+			require.NoError(t, err)
+			require.Len(t, got, 1)
+			if i == 0 {
+				require.NoError(t, got[0].Fail(t.Context(), errors.New("poison"), time.Hour))
+			} else {
+				require.NoError(t, got[0].Ack(t.Context()))
+			}
+		}
 	})
 }

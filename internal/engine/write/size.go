@@ -53,7 +53,7 @@ type Limits struct {
 	JobCost   map[string]int64 // bytes that a message of a topic will write as a job
 	FollowUps int64            // the Stop of the writes that finish a job
 	Ceiling   int64            // past it, workers wait for the next limits
-	Crowded   int64            // past it, no new job begins while another is open
+	Crowded   int64            // past it, no new job begins while many are open
 
 	Full   error     // for what is refused
 	Stuck  bool      // deletion cannot make room, so a write past Stop fails at once

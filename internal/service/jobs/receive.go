@@ -72,6 +72,9 @@ const (
 	maxRoundBytes = 64 << 20
 	// fewQueues is the number of queues up to which a group may visit all of them for one request.
 	fewQueues = 128
+	// MostWhenCrowded is the number of open jobs at which a group stops reading in a store that is far past its limit.
+	// With fewer, some jobs that keep failing would hold up those that could make room.
+	MostWhenCrowded = 32
 )
 
 // Receive waits for at least one job. The result uses the memory of room, which may be nil.

@@ -134,7 +134,7 @@ func (r *round) takeNew(gq *board.Queue) (drained bool) {
 			return drained
 		case gq.Done[gq.Next] || gq.Jobs[gq.Next] != nil:
 			continue
-		case r.crowded && gq.From == pops.FromTopic && len(r.Timeline) > 0:
+		case r.crowded && gq.From == pops.FromTopic && len(r.Timeline) >= MostWhenCrowded:
 			return false
 		case !r.mayRead(gq):
 			return r.Order != board.ByKey // a crowded group has no event for the room that it gains
