@@ -151,9 +151,10 @@ func (m *model) checkAged(e entry, now int64) {
 		}
 	}
 	taken = slices.DeleteFunc(taken, func(r *record) bool { return m.segmentAt(r.PhysicalOffset).forced }) // force has come first
-	for _, c := range m.crews {
-		for _, r := range taken {
-			if j := c.jobs[r]; j != nil && j.taken != 0 && j.isPending() && !m.hasRetryCopy(c, j) &&
+	for _, r := range taken {
+		m.checkProtected(r)
+		for _, c := range m.crews {
+			if j := c.jobs[r]; j != nil && !c.MayExpire && j.taken != 0 && j.isPending() && !m.hasRetryCopy(c, j) &&
 				(!j.repeats || m.hasPoint(r, e.At)) { // damage may have taken all that shows the job
 				fail("TopicAge trims the open job #%d of %s", r.Flag, c.name)
 			}

@@ -165,13 +165,13 @@ func (w *world) overridesGroups() bool {
 	return w.limitsSize()
 }
 
-// keepLetters runs f, which ends no dead letter. Under RefuseWhenFull and without an age, retention must keep them all.
+// keepLetters runs f, which ends no dead letter. Without an age and without force, retention must keep those of work queues.
 func (w *world) keepLetters(f func()) {
 	rules, m := &w.opts.Retention, w.model
-	keeps := rules.RefuseWhenFull && rules.MaxAge == 0 && rules.TopicAge == nil && w.expiring.OlderThan == 0 && !w.overridesGroups() && !w.inDeletion()
+	keeps := w.leastAge() == 0 && rules.TopicAge == nil && rules.ForceRatio == 0 && !w.expiring.Force && !w.inDeletion()
 	before := map[*crew][]*record{}
 	for _, c := range m.crews {
-		if keeps && c.asked == nil && !m.skipped {
+		if keeps && (rules.RefuseWhenFull || c.protected || c.MayExpire && c.remembers) && c.asked == nil && !m.skipped {
 			before[c] = slices.DeleteFunc(m.lettersOf(c), func(r *record) bool { return message.Lookup(r.Properties, message.PropertyRetryTopic) == nil })
 		}
 	}
@@ -248,7 +248,7 @@ func (w *world) checkTrimmedByAge(before, now int64) {
 	if rules.TopicAge == nil || !w.unharmed() {
 		return
 	}
-	hasJobs := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.jobs != nil })
+	hasJobs := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.jobs != nil && (!c.MayExpire || !c.remembers) })
 	afterYoung := map[queue]bool{}
 	for _, r := range w.model.log[:len(w.model.log)-len(w.model.live())] { // the call may have deleted them after its trims
 		afterYoung[queueOf(r)] = afterYoung[queueOf(r)] || !w.isOld(r, topicAge(string(r.Topic)), now) && !w.model.hides(r) && !w.model.serves(r)

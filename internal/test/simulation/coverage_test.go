@@ -86,6 +86,17 @@ func TestEveryCaseOfTheEndsIsReached(t *testing.T) {
 	))
 }
 
+func TestEveryCaseOfAFullStoreIsReached(t *testing.T) {
+	longtest.Only(t)
+	longtest.SkipUnderRace(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	requireTraces(t, 1, slices.Concat(
+		combine([]string{"follow-up: full true"}, ", refused ", []string{"true", "false"}),
+		combine([]string{"all jobs are finished: full true"}, ", kept files ", []string{"true", "false"}),
+		[]string{"puts work again: full true", "may expire true", "within the bound of MaxDisk", "a group has not finished (Orders@", "set aside for the retries"},
+	))
+}
+
 // requireTraces runs the seeds from 1 on, some apart, until their traces have shown some phrases.
 func requireTraces(t *testing.T, stride uint64, missing []string) {
 	for seed := uint64(1); seed < 100*stride && len(missing) > 0; seed += stride {

@@ -175,6 +175,9 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 	if batchlog.IsTrailer(damaged) { // only the trailer knew the offsets before its batch
 		m.doubtOffsets(damaged)
 		m.allowSetBack(at)
+		if isJobRecord(damaged) && m.start > 0 && says(gone, "unreadable batches") { // without an earlier batch, its group begins again
+			m.repeatJobs()
+		}
 	}
 	if says(gone, "compacted") {
 		m.keyed.giveUpBefore(at)

@@ -32,6 +32,10 @@
 // MaxDisk must refuse no put while nothing holds a segment, and what must stay takes at most a third of it.
 // -sim.from=2 -sim.stride=5 runs only those histories.
 //
+// Only force takes a job from a work queue, and no limit on size takes its dead letters. In 8 seeds of 37, one group sets MayExpire.
+// Even seeds end with a store that is full of jobs, with follow-ups of handlers and an outage. No limit may refuse a worker's answer.
+// Each job must then be finished under the same limit. Puts must work again, unless pending records fill it or may not be kept.
+//
 // Every third seed has a compacted topic. Its model does not know when rounds run. It accepts any part of the queue that gives each
 // key its last value, and all readers must then get just that part. -sim.from=3 -sim.stride=3 runs only those histories.
 //

@@ -127,7 +127,7 @@ func (w *world) deleteGroup() {
 		return
 	}
 	queue := c.queue
-	c.remembers = false
+	c.remembers, c.protected = false, false
 	deleted := w.changeGroup(c, "Delete", groupChange{kind: popstate.MarkFollowed}, func() error { return g.Delete(w.ctx) })
 	c.queue = nil
 	if queue != nil {

@@ -22,7 +22,7 @@ func handleOperations() []operation {
 	return []operation{
 		{"work with handles", 24, (*world).work},
 		{"settle by a handle", 8, (*world).settleAny},
-		{"run a handler", 6, (*world).runHandler},
+		{"run a handler", 6, func(w *world) { w.runHandler(false) }},
 		{"cancel a job", 10, (*world).cancelJob},
 		{"retry a job now", 10, (*world).retryNow},
 		{"change a job into a fault", 4, func(w *world) {
@@ -121,7 +121,10 @@ func (w *world) failJob(h *receipt, after time.Duration) error {
 // handlingQueue takes one job through Run. Its handler has the job until stop is called.
 type handlingQueue struct {
 	localQueue
-	stop func()
+	grace  time.Duration   // of Run, which has been told to end
+	ctx    context.Context // of the handler
+	result error           // the same, unless that context has ended
+	stop   func()
 }
 
 func (q *handlingQueue) take(ctx context.Context, _ int) ([]*receipt, error) {
@@ -129,11 +132,12 @@ func (q *handlingQueue) take(ctx context.Context, _ int) ([]*receipt, error) {
 	got, leave, done := make(chan *workqueue.Job), make(chan struct{}), make(chan error, 1)
 	go func() {
 		defer cancel()
-		done <- q.Run(running, &workqueue.RunOptions{Grace: time.Nanosecond}, func(ctx context.Context, j *workqueue.Job) error {
+		done <- q.Run(running, &workqueue.RunOptions{Grace: q.grace}, func(ctx context.Context, j *workqueue.Job) error {
 			cancel()
+			q.ctx = ctx
 			got <- j
 			<-leave
-			return ctx.Err()
+			return cmp.Or(ctx.Err(), q.result)
 		})
 	}()
 	select {
@@ -143,18 +147,23 @@ func (q *handlingQueue) take(ctx context.Context, _ int) ([]*receipt, error) {
 		q.stop = func() {
 			close(leave)
 			<-done //nolint:errcheck // Run fails only if the store has died
+			q.stop = func() {}
 		}
 		return receiptsOf([]*workqueue.Job{j}), nil
 	}
 }
 
 // runHandler lets a handler have a job for seconds, which is longer than some invisible times. Nobody else may get the job meanwhile.
-func (w *world) runHandler() {
+// A handler that follows up puts a message with its context. If that finds no room, its job must use no attempt.
+func (w *world) runHandler(followsUp bool) {
 	c := pick(w, w.model.crews...)
 	if !w.openQueue(c) {
 		return
 	}
-	plain, handling := c.queue, &handlingQueue{localQueue{c.local()}, func() {}}
+	plain, handling := c.queue, &handlingQueue{localQueue: localQueue{c.local()}, grace: time.Nanosecond, stop: func() {}}
+	if followsUp {
+		handling.grace = time.Hour
+	}
 	defer func() { handling.stop() }()
 	c.queue = handling
 	got := w.receive(c, 1)
@@ -168,9 +177,12 @@ func (w *world) runHandler() {
 	time.Sleep(3 * time.Second)
 	w.receive(c, 3)
 	j.deadline, j.latest = 0, max(latest, w.now()+c.Invisible.Milliseconds())
-	w.useReceipt(c, h, pick(w, "Ack", "AckIn", "Fail", "Extend"), time.Second)
+	if followsUp {
+		w.followUp(handling, h)
+	} else {
+		w.useReceipt(c, h, pick(w, "Ack", "AckIn", "Fail", "Extend"), time.Second)
+	}
 	handling.stop()
-	handling.stop = func() {}
 	j.latest = max(j.latest, w.now()+c.Invisible.Milliseconds())
 	if !h.ended { // Run has released it, if it could
 		j.current, h.unsure = 0, true

@@ -31,6 +31,8 @@ type crew struct {
 	// receiving is set while the model has yet to learn of a handout.
 	receiving bool
 
+	protected bool // retention must keep its unread jobs and its dead letters
+
 	handles   bool         // see usesHandles
 	resumes   bool         // its workers find their jobs by the text of their receipts
 	releases  bool         // its workers use Release
@@ -113,11 +115,19 @@ func (j *job) mayBeGone() bool { return j.dropped || j.hidden || j.removed != 0 
 // erratic reports whether the model cannot tell when and how often a job comes.
 func (j *job) erratic() bool { return j.repeats || j.excused }
 
+func (c *crew) selects(r *record) bool {
+	matches := c.Filter == "" || string(message.Lookup(r.Properties, message.PropertyTags)) == "a"
+	return string(r.Topic) == jobTopic && r.SysFlag.Queued() && matches
+}
+
+// mayHold reports whether the store may know the group as a work queue that keeps its jobs.
+func (c *crew) mayHold() bool { return c.jobs != nil && !c.pops && !c.MayExpire }
+
 // jobsOf returns the jobs for all messages that a group's filter selects, in the order of the log.
 func (m *model) jobsOf(c *crew) (list []*job) {
 	seen := map[int32]*job{}
 	for _, r := range m.log {
-		if c.jobs == nil || string(r.Topic) != jobTopic || !r.SysFlag.Queued() || c.Filter != "" && string(message.Lookup(r.Properties, message.PropertyTags)) != "a" {
+		if c.jobs == nil || !c.selects(r) {
 			continue
 		}
 		j := c.job(r)
@@ -242,13 +252,31 @@ func (m *model) eachJob(f func(*job)) {
 	}
 }
 
-// dropJobs records which jobs may go with a record that consumers have lost. Those are the ones that count as unread, unless
-// force has taken it.
-func (m *model) dropJobs(r *record, byForce bool) {
-	m.eachJob(func(j *job) {
-		mayRestOnIt := j.Flag == r.Flag || isJobRecord(r) && !m.serves(j.record)
-		j.dropped = j.dropped || j.record == r && j.taken == 0 || j.source == r || byForce && mayRestOnIt
-	})
+// dropJobs records which jobs may go with a record that consumers have lost. Those are the unread ones of a group without
+// protection, and all of a group that lets them expire. Force takes the unread ones of any group, and all that it could not copy.
+func (m *model) dropJobs(r *record, forced, uncopied bool) {
+	for _, c := range m.crews {
+		for _, j := range c.jobs {
+			mayRestOnIt := j.Flag == r.Flag || isJobRecord(r) && !m.serves(j.record)
+			expires := c.MayExpire && j.Flag == r.Flag
+			isUnread := j.record == r && j.taken == 0 && (forced || !c.protected)
+			j.dropped = j.dropped || isUnread || j.source == r || uncopied && mayRestOnIt || expires
+		}
+	}
+}
+
+// checkProtected fails if retention takes a message that a protected group has yet to read. The workers demand the other jobs.
+func (m *model) checkProtected(r *record) {
+	for _, c := range m.crews {
+		if !c.protected || !c.selects(r) || m.hides(r) {
+			continue
+		}
+		j := c.job(r)
+		mayWaitForKey := c.hasOrder() && (m.has(r) && !m.serves(r) || m.hasRetryCopy(c, j))
+		if !j.touched() && j.isPending() && !j.repeats && !mayWaitForKey {
+			fail("retention has taken the unread job #%d of %s at %d", r.Flag, c.name, r.PhysicalOffset)
+		}
+	}
 }
 
 // holdsJobState reports whether a work queue has written a record, or the record ends one of its timers.

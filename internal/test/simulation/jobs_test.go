@@ -34,10 +34,14 @@ func (w *world) openQueue(c *crew) bool {
 		c.jobs = map[*record]*job{}
 	}
 	c.Invisible = pick(w, 300*time.Millisecond, 2*time.Second, 30*time.Second, 30*time.Second, 40*day)
-	w.say("%s opens, invisible for %v", c.name, c.Invisible)
+	w.say("%s opens, invisible for %v, may expire %t", c.name, c.Invisible, c.MayExpire)
 	opened := w.ok("workqueue.Open", c.open(w.store))
 	hasSaved := opened && w.unharmed() && (w.group == nil || w.disk.space().inLife == plenty) // a group has no reserve
 	c.remembers = c.remembers || hasSaved
+	if hasSaved && c.mayHold() && !c.protected {
+		w.observe()
+		c.protected = w.unharmed() && !w.inDeletion()
+	}
 	return opened
 }
 
@@ -103,6 +107,9 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	if due != nil && w.opts.Retention.Every > 0 {
 		patience = 3 * time.Second // a queue waits while retention deletes its next message
 	}
+	if due != nil && w.hasLimit() {
+		patience = 11 * time.Second // past the limit, it also waits for a pass
+	}
 	ctx, cancel := context.WithTimeout(w.ctx, patience)
 	defer cancel()
 	list, err := c.queue.take(ctx, n)
@@ -124,7 +131,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	w.observe()
 	c.receiving = false
 	// A write may wait for deletion, after the invisible time has begun.
-	stalled := w.opts.Retention.MaxBytes > 0 && now-began >= 100
+	stalled := (w.opts.Retention.MaxBytes > 0 || w.hasLimit()) && now-began >= 100
 	for _, handed := range list {
 		m := handed.Message
 		j := w.model.jobFor(c, m.Flag, m.Body, m.Properties)
@@ -194,7 +201,11 @@ func (w *world) dueJob(c *crew, now, before int64) *job {
 		}
 	}
 	delete(blocked, orderKey{})
+	crowded := w.mayBeCrowded(c)
 	for _, j := range w.model.jobsOf(c) {
+		if crowded && j.taken == 0 {
+			continue
+		}
 		if j.isPending() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[c.keyOf(j)] {
 			return j
 		}

@@ -133,7 +133,7 @@ func (w *world) licenceFor(d deletion) licence {
 	rules, call := &w.opts.Retention, &w.expiring
 	exceeds := func(limit int64) bool { return limit > 0 && d.bytes > limit }
 	goesOn := w.overLimit && d.when.Sub(w.deleting) <= longestPause // a pass plans before its first step
-	w.overLimit = goesOn || exceeds(rules.MaxBytes) || exceeds(call.MaxBytes) || rules.RefuseWhenFull && rules.MaxBytes > 0 ||
+	w.overLimit = goesOn || exceeds(rules.MaxBytes) || exceeds(call.MaxBytes) || w.refusesAtMaxBytes() ||
 		rules.MaxDisk > 0 || rules.DiskRatio > 0 || rules.ForceRatio > 0
 	w.deleting = d.when
 	l := licence{age: w.leastAge(), topics: rules.TopicAge != nil, now: d.shown, forced: d.forced}
@@ -235,7 +235,10 @@ func (m *model) judgePending(r *record, was holdings) {
 	all := m.licencesFor(r, was)
 	forced := slices.ContainsFunc(all, func(l licence) bool { return l.forced })
 	uncopied := isGone && slices.ContainsFunc(all, func(l licence) bool { return l.forced && !l.copies })
-	m.dropJobs(r, uncopied)
+	if isUnserved && !forced {
+		m.checkProtected(r)
+	}
+	m.dropJobs(r, forced, uncopied)
 	isPinned := m.shape.Transactions == rocketstore.StateTable && r.SysFlag.Transaction() != 0
 	if s := m.sent[r.Flag]; s != nil && waits(r) && (uncopied || forced && isPinned) {
 		s.excused = s.excused || s.kind != timed || m.timerOf(s).end == nil

@@ -244,7 +244,7 @@ func (w *world) flood() {
 	w.sleep(pause)
 	r, m := &w.opts.Retention, w.model
 	taken := m.end - m.start + m.kept.list.Bytes()
-	holdsSegments := pending || r.RefuseWhenFull || w.opts.Backup != nil || slices.ContainsFunc(m.stored(), waits)
+	holdsSegments := pending || w.refusesAtMaxBytes() || w.opts.Backup != nil || slices.ContainsFunc(m.stored(), waits)
 	if r.MaxBytes > 0 && r.FilesPerRound == 0 && !holdsSegments && w.healthy() && !w.faulty && !w.refusing && w.opts.MaxMessageSize == 0 && taken > r.MaxBytes+2*w.shape.SegmentSize {
 		fail("the log and the kept files have %d bytes, and MaxBytes is %d", taken, r.MaxBytes)
 	}

@@ -48,8 +48,9 @@ func (w *world) largeBody() int64 {
 }
 
 // putLarge puts a message with such a body.
-func (w *world) putLarge(k kind) error {
-	m := w.drawMessage(k)
+func (w *world) putLarge(k kind) error { return w.putAsLarge(w.drawMessage(k)) }
+
+func (w *world) putAsLarge(m *sent) error {
 	m.Body, m.forged, m.tight, m.waited = make([]byte, w.largeBody()), false, true, w.waits(m)
 	res, err := w.store.Put(w.ctx, m.Message)
 	w.answered(m, res, err)
@@ -137,7 +138,12 @@ func (w *world) checkProgress() {
 	if w.oneIn(2) && w.whyStuck() == "" {
 		return
 	}
-	useRule, end := w.oneIn(4), w.model.end
+	w.awaitProgress(w.oneIn(4))
+}
+
+// awaitProgress finishes work until the store has recovered.
+func (w *world) awaitProgress(useRule bool) {
+	end := w.model.end
 	for idle := 0; len(w.model.log) < 2*mostRecords; idle++ {
 		w.endFaults()
 		start, length := w.model.start, w.model.end-w.model.start
@@ -160,15 +166,20 @@ func (w *world) checkProgress() {
 			w.sleep(12 * time.Second) // a round of retention
 		case 2: // the longest delay level, and the ids of batches
 			w.moveClock((2 * time.Hour).Milliseconds())
-		case 3: // the longest time for which a job is invisible, even if the clock has gone back since
-			longest := (400 * day).Milliseconds()
-			w.model.eachJob(func(j *job) { longest = max(longest, j.latest-w.now()) })
-			w.moveClock(longest + day.Milliseconds())
+		case 3:
+			w.outwaitJobs()
 		case 5:
 			w.followAdvice(why, max(w.peakPending, w.model.pendingBytes()))
 			idle, w.peakPending = 0, 0
 		}
 	}
+}
+
+// outwaitJobs passes the longest time for which a job is invisible, even if the clock has gone back since.
+func (w *world) outwaitJobs() {
+	longest := (400 * day).Milliseconds()
+	w.model.eachJob(func(j *job) { longest = max(longest, j.latest-w.now()) })
+	w.moveClock(longest + day.Milliseconds())
 }
 
 // finishWork ends the open transactions, acknowledges the jobs that come, and removes all messages by trims or by a rule.
@@ -208,7 +219,7 @@ func (w *world) finishWork(useRule bool) {
 	for _, q := range slices.SortedFunc(maps.Keys(ends), compareQueues) {
 		w.trim(q, ends[q])
 	}
-	if useRule {
+	if limitActs := w.hasLimit() && w.disk.space().size == 0; useRule && !limitActs {
 		w.expireWith(rocketstore.ExpireOptions{MaxBytes: 1})
 	}
 }
@@ -234,8 +245,12 @@ func (w *world) whyStuck() string {
 	if waiting := w.model.waitingDelays(); w.model.ending && len(waiting) > 0 {
 		return "overdue: " + w.model.sent[waiting[0].Flag].String()
 	}
-	for range 4 { // they need a new segment
-		if err := w.putLarge(plain); err != nil {
+	for i := range 4 { // they need a new segment
+		m := w.drawMessage(plain)
+		if m.Topic == jobTopic && i < 3 && slices.ContainsFunc(w.model.crews, (*crew).mayHold) { // a job might leave no room for the next put
+			m = w.drawMessageTo(plain, queues[5])
+		}
+		if err := w.putAsLarge(m); err != nil {
 			return "put: " + err.Error()
 		}
 	}

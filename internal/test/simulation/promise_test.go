@@ -49,14 +49,15 @@ func (w *world) owesRoom() bool {
 		return false
 	}
 	pins := func(r *record) bool { return w.forbidsKept || r.SysFlag.Transaction() == message.FlagPrepared }
-	held := w.forbidsKept && w.liveBytes() > 0 || slices.ContainsFunc(m.openTransactions(), pins)
+	unread := w.unreadBytes()
+	held := w.forbidsKept && w.liveBytes()+unread > 0 || slices.ContainsFunc(m.openTransactions(), pins)
 	passing := int64(0) // bytes that may have been pending during the step
 	for _, r := range m.log {
 		if waits(r) && r.PhysicalOffset >= w.promise.seenTo {
 			passing, held = passing+int64(r.Size), held || pins(r)
 		}
 	}
-	return !held && w.fitsPromise(passing)
+	return !held && w.fitsPromise(passing+unread)
 }
 
 // fitsPromise reports whether what must stay, and some more bytes, take at most a third of MaxDisk.
@@ -68,8 +69,9 @@ func (w *world) fitsPromise(more int64) bool {
 
 // write holds the messages of the last call, or of the calls that ran at once.
 type write struct {
-	messages []*sent
-	answered bool // the next message begins another write
+	messages  []*sent
+	answered  bool // the next message begins another write
+	followsUp bool // it has the context of a handler
 }
 
 func (c *write) add(m *sent) {
@@ -108,14 +110,19 @@ func (w *world) isNearLimit(what string, refusal error) bool {
 	const page = mappedfile.PageSize
 	rules, segment := &w.opts.Retention, (w.shape.SegmentSize+page-1)/page*page
 	if namesMaxBytes(refusal.Error()) { // it is drawn as three segments at most, which is always close
-		return rules.RefuseWhenFull && rules.MaxBytes > 0
+		return w.refusesAtMaxBytes()
 	}
 	bytes, queues := w.write.cost()
+	bytes += max(0, w.owedBytes()-rules.MaxDisk/100*33)
 	if what == "Batch.Commit" || what == "AckIn" {
 		queues += 3 // for its head, its trailer and its values
 	}
 	spare := 4*segment + rules.MaxDisk/32 // for the next segment and the file of a step
-	return rules.MaxDisk > 0 && w.disk.space().peak+bytes+max(1, queues)*w.newQueueBytes()+spare > rules.MaxDisk
+	limit := rules.MaxDisk
+	if what == "AckIn" || what == "put" && w.write.followsUp {
+		limit = limit / 100 * 115
+	}
+	return limit > 0 && w.disk.space().peak+bytes+max(1, queues)*w.newQueueBytes()+spare > limit
 }
 
 // fillsLimit reports whether pending records leave no room under the limit that a refusal names, and the refusal says so.
@@ -140,8 +147,52 @@ func (w *world) optionsPromiseRoom() bool {
 	if rules.MaxDisk == 0 || w.store == nil || w.opts.HoldDelayed {
 		return false
 	}
-	hasBackPressure := rules.RefuseWhenFull && (rules.MaxBytes > 0 || w.hasGroups())
+	hasBackPressure := w.refusesAtMaxBytes() || rules.RefuseWhenFull && w.hasGroups()
 	return !hasBackPressure
+}
+
+// refusesAtMaxBytes reports whether MaxBytes may refuse puts.
+func (w *world) refusesAtMaxBytes() bool {
+	rules := &w.opts.Retention
+	return rules.MaxBytes > 0 && (rules.RefuseWhenFull || slices.ContainsFunc(w.model.crews, (*crew).mayHold))
+}
+
+// hasLimit reports whether a limit on size may refuse puts.
+func (w *world) hasLimit() bool { return w.opts.Retention.MaxDisk > 0 || w.refusesAtMaxBytes() }
+
+// jobCost is the bytes that the put of a job pays in advance, for each protected group.
+const jobCost = 1000
+
+// owedBytes returns what the jobs after the groups' offsets and those of the last write may have paid.
+func (w *world) owedBytes() (n int64) {
+	for _, c := range w.model.crews {
+		if !c.mayHold() {
+			continue
+		}
+		n += jobCost * int64(len(w.write.messages))
+		for _, q := range distinctQueues {
+			if info, _ := w.store.Queue(q.topic, q.id); q.topic == jobTopic {
+				at, _ := w.store.ConsumerOffset(q.topic, c.name, q.id)
+				n += jobCost * (info.Max - max(info.Min, at))
+			}
+		}
+	}
+	return n
+}
+
+// unreadBytes returns the size of the messages that the offsets of protected groups have yet to pass, with what they have paid.
+func (w *world) unreadBytes() int64 {
+	n := w.owedBytes()
+	for _, r := range w.model.readable() {
+		isUnread := func(c *crew) bool {
+			at, _ := w.store.ConsumerOffset(jobTopic, c.name, r.QueueID)
+			return c.mayHold() && at <= r.QueueOffset
+		}
+		if string(r.Topic) == jobTopic && slices.ContainsFunc(w.model.crews, isUnread) {
+			n += int64(r.Size) + kept.Overhead
+		}
+	}
+	return n
 }
 
 // hasGroups reports whether a consumer group has an offset.
@@ -162,6 +213,11 @@ func (w *world) liveBytes() (n int64) {
 	for _, c := range m.crews {
 		if c.jobs == nil {
 			continue
+		}
+		for _, r := range m.lettersOf(c) {
+			if !c.pops || w.opts.Retention.RefuseWhenFull {
+				add(int64(r.Size) + kept.Overhead)
+			}
 		}
 		for _, j := range m.jobsOf(c) {
 			mayBeOpen := !j.finished() || j.erratic()

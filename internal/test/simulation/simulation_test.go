@@ -105,6 +105,11 @@ func drawHistory(seed uint64) []step {
 			steps = append(steps, step{len(steps), &operation{name: "change a group under its reader", run: (*world).overtake}, rng.Uint64()})
 		}
 	}
+	if fillsWithJobs(seed) {
+		for _, op := range fullStoreOperations() {
+			steps = append(steps, step{len(steps), &op, rng.Uint64()})
+		}
+	}
 	return steps
 }
 

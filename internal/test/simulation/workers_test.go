@@ -15,6 +15,9 @@ import (
 // pops reports whether the workers of a history are POP consumers. They use the jobs as a broker does.
 func pops(seed uint64) bool { return seed%4 == 1 }
 
+// letsJobsExpire reports whether the first group of a history sets MayExpire.
+func letsJobsExpire(seed uint64) bool { return seed%37 > 28 && !pops(seed) && !isOlder(seed) }
+
 // jobQueue is an open group.
 type jobQueue interface {
 	take(ctx context.Context, n int) ([]*receipt, error)

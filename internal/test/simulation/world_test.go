@@ -78,6 +78,7 @@ type life struct {
 	faulty    bool                      // a call has failed
 	expiring  rocketstore.ExpireOptions // of the call that is under way
 	deleting  time.Time                 // when a segment was last removed, or the list replaced
+	bounded   bool                      // it was within MaxDisk when jobs filled it
 	overLimit bool                      // a limit on size may have been the reason
 }
 
@@ -98,6 +99,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 		w.usesOrderKeys = true
 		w.model.crews[0].Ordered, w.model.crews[0].OrderByKey = false, true
 	}
+	w.model.crews[0].MayExpire = letsJobsExpire(seed)
 	for _, c := range w.model.crews {
 		c.handles, c.resumes = usesHandles(seed), usesHandles(seed) && seed%3 != 0
 		c.pops, c.releases, c.ranks = pops(seed), changesGroups(seed), usesPriorities(seed) && !c.hasOrder()
