@@ -57,3 +57,26 @@ func TestAFailedJobDoesNotHoldUpAStoreThatIsPastItsLimit(t *testing.T) {
 		}
 	})
 }
+
+func TestAClosedQueueKeepsTheJobsThatFollowADeletionOfItsTopic(t *testing.T) {
+	s, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: smallSegment})
+	require.NoError(t, err)
+	defer func() { _ = s.Abandon() }()
+	q, err := workqueue.Open(s, "Jobs", "workers", nil)
+	require.NoError(t, err)
+	require.NoError(t, q.Close(t.Context()))
+	require.NoError(t, s.DeleteTopic(t.Context(), "Jobs"))
+	for range 20 {
+		_, err := s.Put(t.Context(), &message.Message{Topic: "Jobs", Body: make([]byte, 1000)})
+		require.NoError(t, err)
+	}
+	firstAfterExpire := func() int64 {
+		_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+		require.NoError(t, err)
+		info, _ := s.Queue("Jobs", 0)
+		return info.Min
+	}
+	require.Zero(t, firstAfterExpire())
+	require.NoError(t, s.ConsumerGroup("workers").Delete(t.Context()))
+	require.Positive(t, firstAfterExpire())
+}

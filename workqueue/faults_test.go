@@ -139,7 +139,7 @@ func TestAnOldMarkHidesNoMessageInAQueueThatStartsAgain(t *testing.T) {
 		r.ok(r.store.Abandon())
 		r.options.HoldDelayed = true
 		r.openStore()
-		_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1})
+		_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1, Force: true}) // the kill has lost the offset that passes the job
 		r.ok(err)
 		r.ok(r.store.Close(r.ctx))
 		r.ok(r.disk.Remove("config/rocketstoreQueues.json"))

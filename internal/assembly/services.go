@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/statetx"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -35,7 +36,7 @@ func (s *opener) createServices() error {
 	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Logger: s.opts.Logger})
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.Mode().OnlyReads(), Widen: s.Widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
-		Reserve: s.reserve,
+		Reserve: s.reserve, WorkQueues: func() []pops.Key { return s.jobs.Tables.WorkQueues() },
 	})
 	s.dispatch.Visibility.OnTrailer, s.dispatch.Visibility.OnPass = s.batches.CatchUp, s.removals.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log

@@ -38,19 +38,22 @@ func (k *Service) Unconsumed(of Groups) map[*consumequeue.Queue]Unread {
 // eachReader visits some groups in each queue that they read. A group with an offset in one queue of a topic reads all of them.
 // Retry topics are the exception, because earlier releases have parked jobs in a queue that nobody reads.
 func (k *Service) eachReader(of Groups, visit func(*consumequeue.Queue, Unread)) {
-	seen := map[[2]string]bool{}
+	seen, all := map[pops.Key]bool{}, k.opts.WorkQueues()
 	for _, o := range k.store.Progress().List() {
-		if names.OfStore(o.Topic) || seen[[2]string{o.Topic, o.Group}] {
+		all = append(all, pops.Key{Topic: o.Topic, Name: o.Group})
+	}
+	for _, key := range all {
+		if names.OfStore(key.Topic) || seen[key] {
 			continue
 		}
-		seen[[2]string{o.Topic, o.Group}] = true
-		if !of(o.Topic, o.Group) {
+		seen[key] = true
+		if !of(key.Topic, key.Name) {
 			continue
 		}
-		offsets := k.store.Progress().GroupOffsets(o.Topic, o.Group)
-		for q := range k.store.Reader().Queues(o.Topic) {
+		offsets := k.store.Progress().GroupOffsets(key.Topic, key.Name)
+		for q := range k.store.Reader().Queues(key.Topic) {
 			if at, reads := offsets[q.ID()]; reads || !strings.HasPrefix(q.Topic(), names.RetryPrefix) {
-				visit(q, Unread{at, o.Group})
+				visit(q, Unread{at, key.Name})
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -26,8 +27,10 @@ type Options struct {
 	Widen func(q *consumequeue.Queue, first, end int64) (int64, int64)
 	// OffsetAt searches a queue with its archive, between two queue offsets.
 	OffsetAt func(q *consumequeue.Queue, search ages.Search, from, to int64) (int64, error)
-	Reserve  *reserve.Reserve
-	Logger   *slog.Logger
+	// WorkQueues returns groups that read their topic even without an offset, as after a deletion of that topic.
+	WorkQueues func() []pops.Key
+	Reserve    *reserve.Reserve
+	Logger     *slog.Logger
 }
 
 // Service implements [service.Service]. Lock order: turn, saving, following, mu.

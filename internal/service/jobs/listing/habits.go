@@ -81,6 +81,25 @@ func (ts *Tables) ExpiryOf(k pops.Key) Expiry {
 	return Protected
 }
 
+// WorkQueues returns the groups that have chosen an [Expiry], in no order. A key may repeat.
+func (ts *Tables) WorkQueues() (keys []pops.Key) {
+	add := func(h habit) {
+		if topic, ok := strings.CutPrefix(h.attribute, expiryAttribute); ok {
+			keys = append(keys, pops.Key{Topic: topic, Name: h.group})
+		}
+	}
+	for h := range ts.newHabits.Range { // before the table, to which a save moves them
+		add(h.(habit))
+	}
+	listed, _ := ts.listedGroups.Get() // after a failure, ExpiryOf protects each group that has an offset
+	for name, g := range listed.special {
+		for attribute := range g.Attributes.All() {
+			add(habit{name, attribute})
+		}
+	}
+	return keys
+}
+
 // ChooseOrder returns the order that a queue has asked for, or else that of its group. With an error, it returns the strictest one that it
 // knows, which may be the queue's present one. hasWaiting reports whether the log shows jobs that wait behind their keys.
 func (ts *Tables) ChooseOrder(w Wish, present board.Order, hasWaiting func() bool) (board.Order, error) {
