@@ -80,3 +80,28 @@ func TestAClosedQueueKeepsTheJobsThatFollowADeletionOfItsTopic(t *testing.T) {
 	require.NoError(t, s.ConsumerGroup("workers").Delete(t.Context()))
 	require.Positive(t, firstAfterExpire())
 }
+
+func TestAGapAtTheEndOfAQueueOwesNoRoom(t *testing.T) {
+	o := &rocketstore.Options{FS: memfs.New(), SegmentSize: smallSegment, Logger: slog.New(slog.DiscardHandler)}
+	s, err := rocketstore.Open("", o)
+	require.NoError(t, err)
+	_, err = s.Put(t.Context(), &message.Message{Topic: "Jobs"})
+	require.NoError(t, err)
+	q, err := workqueue.Open(s, "Jobs", "workers", nil)
+	require.NoError(t, err)
+	got, err := q.Receive(t.Context(), 1)
+	require.NoError(t, err)
+	require.NoError(t, got[0].Ack(t.Context()))
+	require.NoError(t, q.Close(t.Context()))
+	s.SetConsumerOffset("Jobs", "reader", 0, 1000) // the next opening continues the queue there
+	require.NoError(t, s.Checkpoint(t.Context()))
+	require.NoError(t, s.Abandon())
+
+	o.Retention.MaxBytes = 8 * smallSegment
+	s, err = rocketstore.Open("", o)
+	require.NoError(t, err)
+	defer func() { _ = s.Abandon() }()
+	res, err := s.Put(t.Context(), &message.Message{Topic: "Jobs"})
+	require.NoError(t, err)
+	require.EqualValues(t, 1000, res.QueueOffset)
+}

@@ -83,8 +83,9 @@ func (k *Service) Backlog(of Groups) (messages int64, readers map[string]int64) 
 		return selected
 	}
 	k.eachReader(counted, func(q *consumequeue.Queue, u Unread) {
-		first, _ := k.bounds(q)
-		messages += max(0, q.NextOffset()-max(first, u.Offset))
+		first, end := k.bounds(q)
+		gap := max(0, q.Reserved()-end) // no group can pass it before the next put
+		messages += max(0, q.NextOffset()-gap-max(first, u.Offset))
 	})
 	return messages, readers
 }
