@@ -35,7 +35,11 @@ const (
 
 // others returns the bytes of all files but the segments.
 func (r *Retainer) others() int64 {
-	return r.gauge.others.Load() + r.unmeasured() + r.files.Kept.List().Bytes()
+	bytes := r.gauge.others.Load() + r.unmeasured()
+	for _, f := range r.files.Kept.List().Files {
+		bytes += (f.Size() + mappedfile.PageSize - 1) / mappedfile.PageSize * mappedfile.PageSize
+	}
+	return bytes
 }
 
 // unmeasured returns the part of others that is only an estimate.

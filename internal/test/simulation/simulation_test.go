@@ -243,6 +243,7 @@ var passMeetings = map[uint64]string{
 	443: "the marks of a work queue are kept, and the deletion of their topic leaves the log",
 	668: "the same, and the group has no offset in that queue",
 	907: "a queue has lost its files, and its kept records stay only for a service",
+	842: "many small kept files, whose blocks count for MaxDisk",
 }
 
 // isOlder reports whether a seed was pinned before passOperations. It keeps its history.
