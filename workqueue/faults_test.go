@@ -116,10 +116,11 @@ func TestAWorkQueueShowsNoOffsetsThatTheDispatchLimitHolds(t *testing.T) {
 func TestRolledJobsDoNotStartTheNextDeletion(t *testing.T) {
 	bubble(t, func(r *rig) {
 		const size = 4096
-		r.options.SegmentSize, r.options.Retention = size, rocketstore.Retention{MaxBytes: size}
+		r.options.SegmentSize = size
 		r.start(slices.Repeat([]string{"a"}, 6)...)
 		require.Len(r, r.receive(6), 6)
 		r.send(&message.Message{Topic: "Noise", Body: make([]byte, size-280)})
+		r.ok(r.store.SetRetention(r.ctx, rocketstore.Retention{MaxBytes: size})) // it would refuse those puts
 		time.Sleep(time.Second)
 		_, end := r.store.Bounds()
 		require.Less(r, end, int64(8*size))
