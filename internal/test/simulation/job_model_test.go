@@ -362,7 +362,10 @@ func (m *model) undoJobs(from int64) {
 				stays := func(r *record) bool {
 					return state.replayed <= r.PhysicalOffset && r.PhysicalOffset < from && m.mayLeadTo(r, from)
 				}
-				state.dropped = state.dropped || !m.mayLeadTo(j.record, from) && !slices.ContainsFunc(m.copiesOf(c, j), stays)
+				// Another group may keep the message, but this one has passed it once the job has a copy.
+				wasCopied := slices.ContainsFunc(m.copiesOf(c, j), func(r *record) bool { return state.replayed <= r.PhysicalOffset && r.PhysicalOffset < from })
+				hasMessage := m.mayLeadTo(j.record, from) && !wasCopied
+				state.dropped = state.dropped || !hasMessage && !slices.ContainsFunc(m.copiesOf(c, j), stays)
 			}
 		}
 	}

@@ -320,11 +320,17 @@ func (m *model) pendingBytes() (n int64) {
 	for _, t := range m.waitingTimers() {
 		pending = append(pending, t.stored)
 	}
-	m.eachJob(func(j *job) {
-		if j.touched() && j.isPending() {
-			pending = append(pending, j.record)
+	for _, c := range m.crews {
+		m.jobsOf(c) // it adds the unread ones
+		for _, j := range c.jobs {
+			if j.isPending() && (j.touched() || c.protected) {
+				pending = append(pending, j.record)
+			}
 		}
-	})
+		if c.protected {
+			pending = append(pending, m.lettersOf(c)...)
+		}
+	}
 	for _, r := range pending {
 		n += int64(r.Size)
 	}

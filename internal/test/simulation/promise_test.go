@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -113,6 +114,9 @@ func (w *world) isNearLimit(what string, refusal error) bool {
 		return w.refusesAtMaxBytes()
 	}
 	bytes, queues := w.write.cost()
+	if errors.Is(refusal, change.ErrNeverFits) && w.refusesAtMaxBytes() {
+		return bytes > segment
+	}
 	bytes += max(0, w.owedBytes()-rules.MaxDisk/100*33)
 	if what == "Batch.Commit" || what == "AckIn" {
 		queues += 3 // for its head, its trailer and its values
