@@ -175,7 +175,8 @@ func (w *world) owedBytes() (n int64) {
 		}
 		n += jobCost * int64(len(w.write.messages))
 		for _, q := range distinctQueues {
-			if info, _ := w.store.Queue(q.topic, q.id); q.topic == jobTopic {
+			if q.topic == jobTopic {
+				info, _ := w.store.Queue(q.topic, q.id)
 				at, _ := w.store.ConsumerOffset(q.topic, c.name, q.id)
 				n += jobCost * (info.Max - max(info.Min, at))
 			}
