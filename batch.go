@@ -195,7 +195,7 @@ func (b *Batch) Commit(ctx context.Context) (results []PutResult, err error) {
 	size := &s.core().Retention().Size
 	defer func() { _ = size.NoteRefusal(ctx, err) }()
 	if jobs.HasAcks(b.jobAcks) && size.MayRefuse() {
-		ctx, _ = size.Finishing(ctx)
+		ctx, _ = size.Finishing(ctx, jobs.AckedTopic(b.jobAcks))
 	}
 	if len(d.Offsets)+len(b.seeks) == 0 && !jobs.HasAcks(b.jobAcks) {
 		return b.commit(ctx, d)
@@ -288,6 +288,15 @@ func (b *Batch) admit(ctx context.Context, d *batches.Draft) (claim int64, err e
 // awaitRoom admits a batch that deletion may wait for, before it claims its jobs or writes its values. It also lets a group pass
 // that fills the store: if the results of its work were refused, it could never catch up.
 func (b *Batch) awaitRoom(ctx context.Context, d *batches.Draft) (claim int64, err error) {
+	finishes := jobs.AckedTopic(b.jobAcks)
+	if finishes == "" && len(d.Offsets) > 0 {
+		finishes = d.Offsets[0].Topic
+	}
+	err = b.store.core().Writer().AdmitTopics(ctx, d.Change(), finishes)
+	if err != nil && (len(d.IDs) == 0 || jobs.HasAcks(b.jobAcks)) {
+		return 0, err
+	}
+	d.Change().Refusal, err = err, nil
 	if len(b.values)+len(d.Offsets) == 0 && !jobs.HasAcks(b.jobAcks) {
 		if len(d.IDs) > 0 { // another batch may wait for these ids while it has room. A refusal comes later, because ErrDuplicate outranks it
 			claim, _ = b.store.core().Writer().AwaitRoom(ctx, d.Change(), 0)

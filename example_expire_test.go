@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"strings"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -42,4 +44,34 @@ func ExampleStore_Expire() {
 	// 2 files, 4 messages; the log begins at 8192
 	// 2 files, 4 messages; the log begins at 8192
 	// OFFSET_TOO_SMALL go on at 4
+}
+
+// Each topic can have its own age and size, and can drop what its groups have finished.
+func ExampleTopicRules() {
+	store, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), Retention: rocketstore.Retention{
+		MaxAge: 72 * time.Hour, MaxDisk: 64 << 20,
+		Topic: func(topic string) rocketstore.TopicRules {
+			switch {
+			case topic == "Audit":
+				return rocketstore.TopicRules{MaxAge: rocketstore.Forever}
+			case strings.HasPrefix(topic, "Tenant"):
+				return rocketstore.TopicRules{MaxBytes: 10_000}
+			}
+			return rocketstore.TopicRules{DropFinished: topic == "Jobs"}
+		},
+	}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	ctx := context.Background()
+	defer store.Close(ctx)
+
+	for range 100 {
+		if _, err := store.Put(ctx, &message.Message{Topic: "Tenant7", Body: make([]byte, 900)}); err != nil {
+			log.Fatal(err)
+		}
+	}
+	queue, _ := store.Queue("Tenant7", 0)
+	fmt.Println("the oldest have gone:", queue.Max-queue.Min <= 11)
+	// Output: the oldest have gone: true
 }

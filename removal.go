@@ -56,7 +56,7 @@ type ExpireOptions struct {
 	// under Retention.NoKeptFiles, on a full disk, or an open transaction of 3.1.
 	Force bool
 	// DryRun only reports what would be deleted. It also works on a read-only store. It does not foresee the trims of
-	// Retention.TopicAge.
+	// the rules of single topics.
 	DryRun bool
 }
 
@@ -88,8 +88,8 @@ type ExpiredFile struct {
 
 // Expire frees disk by deleting the oldest commit log segments, while [Store.Trim] removes messages of one queue. It works at any
 // hour, and copies what must stay as [Retention] describes. Then it deletes the queue, index and transaction files that refer only
-// to deleted records, and removes empty queues. What removals have left dead is always due, and [Retention].TopicAge and
-// KeepUnconsumed apply.
+// to deleted records, and removes empty queues. What removals have left dead is always due, and the rules of single
+// topics and of groups apply.
 //
 // The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until
 // they are released. A crash at any point is safe. If ctx ends, the result lists what was deleted so far.

@@ -2,6 +2,7 @@ package rocketstore
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -41,6 +42,10 @@ type Retention struct {
 	// a sixteenth of the limit, and a message must fit into one. Open refuses a limit that the sizes cannot meet, and names the smallest.
 	MaxDisk int64
 
+	// Topic returns the rules of one topic. It is not asked about compacted topics. Rounds and puts call it, possibly at the same time.
+	// It may read [Store.Value], but must not change or close the store, or wait for anyone who does.
+	// While it is set, `storectl expire --older-than` needs --all-topics, because a tool cannot know these rules.
+	Topic func(topic string) TopicRules
 	// TopicAge returns how long a topic keeps its messages, or 0 for no limit of its own. Each round trims older messages as
 	// [Store.Trim] does, at any hour, but not from an open job on. An age above MaxAge has no effect. TopicAge may read
 	// [Store.Value]. It is not asked about compacted topics. It runs under retention's lock, so it must not change or close the store.
@@ -91,6 +96,23 @@ type Retention struct {
 	// It runs under retention's lock, so it must not call the store.
 	OnDelete func(names []string)
 }
+
+// TopicRules are the rules of one topic; see [Retention].Topic. The zero value leaves the topic to the rules of the store.
+// The store's limits on size count all topics, and take the oldest messages whatever their topic's age.
+type TopicRules = struct {
+	// MaxAge replaces the store's MaxAge, and ExpireOptions.OlderThan. It may be shorter or longer, or [Forever].
+	MaxAge time.Duration
+	// MaxBytes limits the size of the topic's records, over all its queues. The oldest go, and puts never get more than an eighth
+	// ahead of that. If a group keeps them, as a work queue does, puts to this topic fail with [ErrDiskFull], and other topics go on.
+	// Timed messages and transactions count from their delivery. It has no effect on the topics of retries and dead letters.
+	MaxBytes int64
+	// DropFinished drops each message in the round after all groups of the topic have finished it. A topic without a group keeps
+	// its messages. A work queue counts from its opening, and any other group from its first stored offset in the topic.
+	DropFinished bool
+}
+
+// Forever is the [TopicRules].MaxAge of a topic whose messages no age takes.
+const Forever time.Duration = math.MaxInt64
 
 // EveryHour returns all hours of the day, which is the default of [Retention].Hours.
 func EveryHour() []int {

@@ -163,6 +163,7 @@ type Options struct {
 	verifyCRC                      bool
 	keepNamed                      bool // keepUnconsumed is set
 	disk                           diskSettings
+	topics                         topicSettings
 	logSize, queueSize             spellings
 }
 

@@ -20,6 +20,7 @@ const (
 func (o *Options) retention() rocketstore.Retention {
 	r := o.Store.Retention
 	o.disk.apply(&r)
+	o.topics.apply(&r)
 	return r
 }
 

@@ -22,6 +22,9 @@ func (b *Broker) changeStore(ctx context.Context, was, now *Options) error {
 	if ratios(&old) != ratios(&next) {
 		rules.DiskRatio, rules.ForceRatio, rules.RefuseRatio, changed = next.DiskRatio, next.ForceRatio, next.RefuseRatio, true
 	}
+	if was.topics != now.topics {
+		rules.Topic, changed = next.Topic, true
+	}
 	if changed {
 		if err := b.store.SetRetention(ctx, rules); err != nil {
 			return err

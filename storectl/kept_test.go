@@ -363,3 +363,25 @@ func TestExpireAddsKeptFilesToAStoreThatHasSome(t *testing.T) {
 	require.Contains(t, k.run(0, "expire"), fmt.Sprint("the log begins at ", end-end%16384))
 	k.requireAllThere()
 }
+
+func TestExpireTakesNothingByAgeUnaskedFromAProgramWithRulesForTopics(t *testing.T) {
+	t.Parallel()
+	k := &sparseStore{T: t, dir: filepath.Join(golden.TempDir(t), "store")}
+	s := k.open(rocketstore.Retention{Topic: func(string) rocketstore.TopicRules { return rocketstore.TopicRules{MaxAge: rocketstore.Forever} }})
+	for range 6 {
+		_, err := s.Put(t.Context(), &message.Message{Topic: "Audit", Body: make([]byte, 7000)})
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.Close(t.Context()))
+	k.run(0, "recover") // a tool keeps the note
+	for _, flag := range []string{"--dry-run", "--force", "--queues"} {
+		status, _, refusal := call(t, "expire", k.dir, "--older-than=1ns", flag)
+		require.Equal(t, 2, status)
+		require.Contains(t, refusal, "--all-topics")
+	}
+	require.Contains(t, k.run(0, "expire"), "the log begins at 0")
+	require.Contains(t, k.run(0, "expire", "--older-than=1ns", "--all-topics"), "the log begins at 32768")
+	k.run(2, "expire", "--older-than=1ns")
+	require.NoError(t, k.open(rocketstore.Retention{}).Close(t.Context()))
+	k.run(0, "expire", "--older-than=1ns")
+}

@@ -43,7 +43,7 @@ func (r *runner) startWorker() {
 func (w *worker) work() {
 	unwatch := context.AfterFunc(w.handling, func() { w.interrupt(errStopping) }) // cheaper than making each job's context a child
 	defer unwatch()
-	values, finisher := w.queue.core.Service.Store.Room().Finishing(context.WithoutCancel(w.handling))
+	values, finisher := w.queue.core.Service.Store.Room().Finishing(context.WithoutCancel(w.handling), w.queue.topic)
 	w.finisher = finisher
 	for {
 		err := w.workOnce(values)

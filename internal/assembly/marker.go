@@ -18,6 +18,9 @@ func (s *Store) hasCatalog() bool {
 	return end > 0
 }
 
+// HasTopicRules reports whether the store's program has set Retention.Topic. A guest does not know those rules.
+func (s *Store) HasTopicRules() bool { return s.shape.topicRules || s.retention.Rules().Topic != nil }
+
 // writeMarker saves the marker. On a full disk it overwrites the file in place. If that fails too, the old marker stays, because the
 // other files do not always show the dialect. If the old marker claims too much of the log, the save of m is postponed: no record
 // is appended until it succeeds. The caller holds checkpointer.markerMu.
@@ -25,6 +28,7 @@ func (s *Store) writeMarker(m *ownfile.Marker) error {
 	s.checkpoints.latest, s.checkpoints.behind = m, true
 	rules := s.retention.Rules()
 	m.KeepUnconsumed, m.RefuseWhenFull, m.NoKeptFiles = rules.KeepUnconsumed, rules.RefuseWhenFull, rules.NoKeptFiles
+	m.HasTopicRules = s.HasTopicRules()
 	s.boundLogStart(m)
 	err := s.saveState(func() error { return ownfile.SaveMarker(s.fsys, m) })
 	if errors.Is(err, syscall.ENOSPC) {

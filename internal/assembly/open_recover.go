@@ -108,7 +108,8 @@ func (s *opener) createWriter() {
 	}
 	s.progress.Postponed = &s.postponed
 	s.writer = &write.Writer{
-		Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress,
+		Topics: s.retention,
+		Log:    s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress,
 		Reserve: s.reserve, Size: &s.retention.Size, Postponed: &s.postponed, Logger: s.opts.Logger, MakesRoom: s.deletesKeys,
 		Begun: func() { lostlog.MarkBegun(s.fsys) },
 	}

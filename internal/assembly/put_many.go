@@ -66,7 +66,7 @@ func (s *Store) PutEach(ctx context.Context, messages []message.Message, outcome
 	defer c.Release()
 	c.Promise = change.Loose // unless a message waits
 	for i := range messages {
-		outcomes[i] = change.Outcome{Err: s.addPlain(c, &messages[i])}
+		outcomes[i] = change.Outcome{Err: s.addPlain(ctx, c, &messages[i])}
 	}
 	c.Whole = true
 	if len(c.Runs) == 0 {
@@ -83,7 +83,7 @@ func (s *Store) PutEach(ctx context.Context, messages []message.Message, outcome
 }
 
 // addPlain adds a message that goes straight to its queue. After an error the change is as before.
-func (s *Store) addPlain(c *change.Change, m *message.Message) error {
+func (s *Store) addPlain(ctx context.Context, c *change.Change, m *message.Message) error {
 	var a putProperties
 	if err := s.admitToBatch(m, &a, m); err != nil {
 		return err
@@ -91,6 +91,9 @@ func (s *Store) addPlain(c *change.Change, m *message.Message) error {
 	queue, err := s.encoder.Queue(m.Topic, m.QueueID)
 	if err == nil && a.light != "" { // now, so that a refused name fails this message alone
 		err = s.encoder.ReserveFolders(m.Topic, a.light)
+	}
+	if err == nil {
+		err = s.writer.AdmitMessage(ctx, m)
 	}
 	if err == nil {
 		err = c.Add(m, queue)

@@ -61,7 +61,7 @@ func (s *Store) findLosses(ctx context.Context, t groups.Taking) []missed.Loss {
 	return losses
 }
 
-// countTrims returns a function that counts what some trims of Retention.TopicAge take. Call it once they are stored.
+// countTrims returns a function that counts what some trims of retention take. Call it once they are stored.
 func (s *Store) countTrims(ctx context.Context, trims []catalog.Entry) (stored func()) {
 	ends := map[names.Queue]int64{}
 	for _, e := range trims {

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -151,51 +149,33 @@ func (r retainedStore) Workers(from, to int64) []string { return r.store.jobs.Wo
 
 func (r retainedStore) PublishOffsets(ctx context.Context) { r.store.jobs.PublishOffsets(ctx) }
 
-func (r retainedStore) TrimAged(ctx context.Context) error {
-	return r.trim(ctx, r.store.retention.Rules().TopicAge)
+func (r retainedStore) SaveOffsets() {
+	_ = errors.Join(r.store.SaveOffsets(), r.store.ShareOffsets()) // a full disk needs the room that follows
 }
 
-// TrimOld leaves retries and dead letters to the passes, which count them. A trim would also hide what tiered storage has.
-func (r retainedStore) TrimOld(ctx context.Context, age time.Duration) error {
-	if r.store.Mode().Holds() || r.store.tiered != nil {
-		return nil
-	}
-	ownAge := r.store.retention.Rules().TopicAge
-	return r.trim(ctx, func(topic string) time.Duration {
-		ofGroup := strings.HasPrefix(topic, names.RetryPrefix) || strings.HasPrefix(topic, names.DeadLetterPrefix)
-		hasOwnAge := ownAge != nil && ownAge(topic) > 0
-		if ofGroup || hasOwnAge {
-			return 0
-		}
-		return age
-	})
+func (r retainedStore) EachUnfinished(ctx context.Context, visit func(service.Unfinished)) error {
+	return r.store.jobs.EachUnfinished(ctx, visit)
 }
 
-// trim trims the messages that have the age of their topic. ageOf may be nil.
-func (r retainedStore) trim(ctx context.Context, ageOf func(topic string) time.Duration) error {
-	s := r.store
-	if ageOf == nil || s.followsMaster() || s.dispatch.HoldsBack() { // a copy gets its master's trims
-		return nil
-	}
-	if err := s.CheckWritable(); err != nil {
+func (r retainedStore) WaitWritten(ctx context.Context) error { return r.store.WaitWritten(ctx) }
+
+// MayTrim is false for a copy, which gets its master's trims.
+func (r retainedStore) MayTrim() bool {
+	return !r.store.followsMaster() && !r.store.dispatch.HoldsBack()
+}
+
+// MayTrimOld is false with tiered storage, because a trim would also hide what that has.
+func (r retainedStore) MayTrimOld() bool { return !r.store.Mode().Holds() && r.store.tiered == nil }
+
+func (r retainedStore) Due(q *consumequeue.Queue, allBefore int64, age time.Duration, agedBefore int64) (int64, error) {
+	return r.store.removals.Due(q, allBefore, age, agedBefore)
+}
+
+func (r retainedStore) Trim(ctx context.Context, trims []catalog.Entry) error {
+	if err := r.store.CheckWritable(); err != nil {
 		return err
 	}
-	r.PublishOffsets(ctx)
-	unread := sync.OnceValue(func() map[*consumequeue.Queue]removals.Unread { return r.Unconsumed(service.PastAge) })
-	firstPending, err := s.jobs.FirstPending(ctx)
-	if err != nil {
-		return err
-	}
-	return s.removals.TrimAged(ctx, ageOf, func(q *consumequeue.Queue) int64 {
-		limit, ok := firstPending[q]
-		if !ok {
-			limit = math.MaxInt64
-		}
-		if u, ok := unread()[q]; ok {
-			limit = min(limit, u.Offset)
-		}
-		return limit
-	}, s.countTrims)
+	return r.store.removals.TrimAll(ctx, trims, r.store.countTrims)
 }
 
 func (r retainedStore) InLog(q *consumequeue.Queue) (first, end int64) { return r.store.InLog(q) }
@@ -284,7 +264,10 @@ func (s *Store) SetRetention(ctx context.Context, r retention.Rules) error {
 		if s.closed.Load() {
 			return mappedfile.ErrClosed
 		}
-		if rules.KeepUnconsumed != old.KeepUnconsumed || rules.RefuseWhenFull != old.RefuseWhenFull || rules.NoKeptFiles != old.NoKeptFiles {
+		recorded := func(r *retention.Rules) [4]bool {
+			return [...]bool{r.KeepUnconsumed, r.RefuseWhenFull, r.NoKeptFiles, r.Topic != nil}
+		}
+		if recorded(&rules) != recorded(old) {
 			if err := s.jobs.SubscribeAll(ctx); err != nil {
 				return err
 			}

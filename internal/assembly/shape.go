@@ -31,6 +31,7 @@ type shape struct {
 	compaction                compactlog.Sizes  // as chosen, or zeros; existing files outrank them
 	delayLevels               string            // messageDelayLevel, or "" if unknown
 	recordCRC                 bool              // records end with a CRC property
+	topicRules                bool              // a guest has found Marker.HasTopicRules
 	positions                 *derive.Positions // from the marker, or nil
 	unsure                    bool              // the segment size rests on a single file
 }
@@ -87,6 +88,7 @@ func (s *opener) chooseShape() error {
 	if s.opts.Guest && marker.NoKeptFiles {
 		s.opts.Retention.NoKeptFiles = true
 	}
+	s.shape.topicRules = s.opts.Guest && marker.HasTopicRules
 	s.lastStop, s.shape.positions = marker.Clean, derive.PositionsOf(s.fsys, marker.Clean)
 	if s.shape.positions != nil && s.ignoreIndexMark {
 		s.shape.positions.Index = nil

@@ -65,6 +65,7 @@ func (s *Store) Restore(ctx context.Context, state State) error {
 			}
 		}
 	})
+	s.retention.ForgetTopics()
 	if err := s.services.each(service.Service.Restore); err != nil {
 		return err
 	}

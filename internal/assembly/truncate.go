@@ -214,6 +214,7 @@ func (c *truncation) applyAlone(ctx context.Context) error {
 		return err
 	}
 	// The services are restored even after a failed cut, because Undo has dropped what they held.
+	c.retention.ForgetTopics()
 	if err = errors.Join(err, c.services.each(service.Service.Restore)); err != nil {
 		return err
 	}

@@ -104,6 +104,14 @@ type Need struct {
 	Served bool   // the holder reads them as a consumer does, so all later ones stay too
 }
 
+// Unfinished is a range of messages that a group has yet to finish, although its offset in their topic may have passed them.
+type Unfinished struct {
+	kept.Span
+	Queue        *consumequeue.Queue // of the topic or of its retries; may be nil
+	Topic, Group string              // empty if only damage has made them jobs
+	MayExpire    bool                // the group lets retention take them
+}
+
 // Pin is a record that no kept file can hold, so that its segment must stay.
 type Pin struct {
 	Physical int64

@@ -292,6 +292,8 @@ func outcome(err error, lacksSlave bool) (Durability, error) {
 		return 0, refusal.Unavailable.Errorf("the broker lost the lead of its group during the send; %s", UnknownOutcome)
 	case errors.Is(err, rocketstore.ErrMessageIllegal):
 		return 0, refusal.IllegalMessage.Errorf("the message is illegal: %v", err)
+	case errors.As(err, new(*change.TopicError)):
+		return 0, refusal.Unavailable.Errorf("service not available now: %v", err)
 	case errors.Is(err, change.ErrLimit):
 		return 0, refusal.Unavailable.Errorf("service not available now: the store has reached the broker's maxDisk")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, rocketstore.ErrDiskFull):

@@ -32,7 +32,7 @@ func (c *Topics) checkAttributes(t *meta.TopicSpec) error {
 
 func checkAge(topic string, age, ofLog time.Duration) error {
 	if ofLog > 0 && age > ofLog {
-		return refusal.Invalid.Errorf("the log cannot keep topic %s for %s=%d hours with fileReservedTime=%.6g: lower the first with updateTopic, or raise the second",
+		return refusal.Invalid.Errorf("the log cannot keep topic %s for %s=%d hours with fileReservedTime=%.6g: lower the first with updateTopic, raise the second, or use topicReservedTime",
 			topic, meta.AgeAttribute, age/time.Hour, ofLog.Hours())
 	}
 	return nil

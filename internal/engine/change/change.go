@@ -37,6 +37,8 @@ type Change struct {
 	Urgent bool
 	// Admitted exempts the change from the size limits of retention. Its writer has asked for room before, or writes only progress.
 	Admitted bool
+	// Refusal is the error of a Whole change that a topic has no room for. It waits for Apply, because a duplicate id outranks it.
+	Refusal error
 	// Replaces says that the change turns as many bytes into garbage as it adds. So it may pass a limit, unless a group fills the store.
 	Replaces bool
 	// Reserve says how much of the reserve the change may take on a full disk. Any use also exempts it from a limit on the directory.

@@ -74,18 +74,19 @@ func (w *SizeWatch) AwaitCeiling(ctx context.Context) (crowded bool) {
 
 // Finisher stands for work that finishes a job. What it adds may go on up to [Limits].FollowUps.
 type Finisher struct {
+	topic   string // of the job
 	watch   *SizeWatch
 	refused atomic.Bool
 }
 
 type finisherKey struct{}
 
-// Finishing returns a context whose writes are part of finishing a job.
-func (w *SizeWatch) Finishing(ctx context.Context) (context.Context, *Finisher) {
+// Finishing returns a context whose writes are part of finishing a job of a topic.
+func (w *SizeWatch) Finishing(ctx context.Context, topic string) (context.Context, *Finisher) {
 	if f := w.finisherOf(ctx); f != nil {
 		return ctx, f
 	}
-	f := &Finisher{watch: w}
+	f := &Finisher{topic: topic, watch: w}
 	return context.WithValue(ctx, finisherKey{}, f), f
 }
 

@@ -30,6 +30,7 @@ type Writer struct {
 	Progress  *progress.Tables
 	Reserve   *reserve.Reserve // nil when read-only
 	Size      *SizeWatch
+	Topics    TopicLimits
 	Postponed *postponed.List
 	Logger    *slog.Logger
 	// MakesRoom reports whether a change that a limit refuses would free more than it takes.
@@ -55,6 +56,9 @@ type Writer struct {
 // Apply stores the records of a change, and then its progress. After an error, c.Results shows which runs are stored: a lone log
 // may keep the first ones of a change that is not Whole.
 func (w *Writer) Apply(ctx context.Context, c *change.Change) error {
+	if err := w.passTopics(ctx, c); err != nil {
+		return err
+	}
 	claim, err := w.admit(ctx, c)
 	if err != nil {
 		return err
@@ -83,6 +87,9 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 	mayDeleteKey := len(m.Body) == 0 && w.Encoder.Compacted.Has(m.Topic) // see MakesRoom
 	if w.Propose != nil || mayDeleteKey || len(m.Body) > longBody || names.IsLight(m.Topic) || !w.Encoder.EncodesPlainly(m.Properties) {
 		*res, err = w.Encoder.Append(ctx, w, m, queue, change.PromiseTo(wait))
+		return err
+	}
+	if err := w.AdmitMessage(ctx, m); err != nil {
 		return err
 	}
 	claim, err := w.admitPlain(ctx, m, queue)

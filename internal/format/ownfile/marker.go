@@ -42,6 +42,8 @@ type Marker struct {
 	RefuseWhenFull bool `json:"refuseWhenFull,omitempty"`
 	// NoKeptFiles is recorded in the same way.
 	NoKeptFiles bool `json:"noKeptFiles,omitempty"`
+	// HasTopicRules means that the program has set Retention.Topic, so some topics may have to outlive the others.
+	HasTopicRules bool `json:"hasTopicRules,omitempty"`
 
 	// The lengths in bytes that were chosen for the files of compaction logs, or 0. Existing files may have the default lengths instead.
 	CompactionLogSize   int64 `json:"compactionLogSize,omitempty"`

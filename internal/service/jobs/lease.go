@@ -318,6 +318,14 @@ func (a *Acks) acks() *Acks { return a }
 // HasAcks reports whether a batch finishes a job. As a method, it would be part of the API of Batch.
 func HasAcks(a Acks) bool { return len(a.leases) > 0 }
 
+// AckedTopic returns the topic of a job that a batch finishes, or "".
+func AckedTopic(a Acks) string {
+	if len(a.leases) == 0 || a.leases[0].group == nil {
+		return ""
+	}
+	return a.leases[0].group.Topic
+}
+
 // AckIn makes a batch finish the job.
 func (l Lease) AckIn(batch interface{ acks() *Acks }) {
 	a := batch.acks()

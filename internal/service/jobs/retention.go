@@ -233,34 +233,29 @@ func (s *Service) endPass() {
 	}
 }
 
-// FirstPending returns the queue offset of the first job or unread retry copy, for each queue that has one.
-func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int64, error) {
-	first := map[*consumequeue.Queue]int64{}
-	lower := func(q *consumequeue.Queue, at int64) {
-		if known, ok := first[q]; !ok || at < known {
-			first[q] = at
-		}
-	}
+// EachUnfinished visits the jobs and the unread retry copies of all groups. visit must not call the service.
+func (s *Service) EachUnfinished(ctx context.Context, visit func(service.Unfinished)) error {
 	groups, risked, err := s.groupsForRetention(ctx, nil)
 	for _, r := range risked {
-		lower(s.Store.Reader().Queue(r.Topic, r.ID), r.From)
+		visit(service.Unfinished{Queue: s.Store.Reader().Queue(r.Topic, r.ID), From: r.From, To: r.To})
 	}
 	for _, g := range groups {
-		if s.MayExpire(g.Key) {
-			continue
-		}
+		u := service.Unfinished{Topic: g.Topic, Group: g.Name, MayExpire: s.MayExpire(g.Key)}
 		g.mu.Lock()
 		for _, gq := range g.Queues {
+			u.Queue = s.Store.Reader().Queue(gq.Topic, gq.ID)
 			for at := range gq.Jobs {
-				lower(s.Store.Reader().Queue(gq.Topic, gq.ID), at)
+				u.From, u.To = at, at+1
+				visit(u)
 			}
-			if unread := g.unread(gq); unread.From < unread.To {
-				lower(s.Store.Reader().Queue(gq.Topic, gq.ID), unread.From)
+			u.Span = g.unread(gq)
+			if u.From < u.To {
+				visit(u)
 			}
 		}
 		g.mu.Unlock()
 	}
-	return first, err
+	return err
 }
 
 // IsParking reports whether a queue of a retry topic is a [pops.ParkingQueue], rather than one with the retries of a pull consumer.
@@ -317,7 +312,8 @@ func (g *Group) acceptFirstOffset() {
 // subscribe only logs a failure: workers must be able to start on a full disk, or before their member leads.
 func (q *Queue) subscribe() {
 	s := q.Service
-	if q.config.FromEnd || !q.isProtected() && s.Store.GripOf(q.key) == service.NoGrip {
+	mayKeepAny := q.isProtected() || s.Store.GripOf(q.key) > service.NoGrip || s.Store.HasTopicRules()
+	if q.config.FromEnd || !mayKeepAny {
 		return
 	}
 	if !s.Store.HasRules() { // only a tool can delete, so the offset may wait for the next save

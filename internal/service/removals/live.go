@@ -114,35 +114,27 @@ func (k *Service) firstFrom(q *consumequeue.Queue, from int64) int64 {
 // maxTrims limits the trims of one batch.
 const maxTrims = 4096
 
-// TrimAged trims the messages that have reached the age of their topic. limit returns the queue offset from which a queue's
-// messages must stay. announce precedes each batch, and its result follows one that is stored.
-// A queue or a batch that fails does not stop the others.
-func (k *Service) TrimAged(ctx context.Context, ageOf func(topic string) time.Duration, limit func(*consumequeue.Queue) int64,
-	announce func(context.Context, []catalog.Entry) (stored func()),
-) (err error) {
-	var trims []catalog.Entry
-	rd, now := k.store.Reader(), k.store.Now()
-	for topic := range k.store.Encoder().Queues.Topics() {
-		if names.OfStore(topic) || k.store.Encoder().Compacted.Has(topic) {
-			continue
-		}
-		age := ageOf(topic)
-		if age <= 0 {
-			continue
-		}
-		young := ages.Younger(age.Milliseconds(), now)
-		for q := range rd.Queues(topic) {
-			first, end := k.served(q)
-			before, failure := k.opts.OffsetAt(q, young, first, min(first+1, end)) // mostly the first message is young
-			if failure == nil && before > first {
-				before, failure = k.opts.OffsetAt(q, young, first, min(end, limit(q)))
-			}
-			err = cmp.Or(err, failure)
-			if failure == nil && before > first {
-				trims = append(trims, catalog.Entry{Kind: catalog.Trim, Name: topic, QueueID: q.ID(), Before: before})
-			}
+// Due returns the queue offset before which a trim would take messages, or 0. It takes those before one offset, and those before
+// another that have an age, unless that is 0.
+func (k *Service) Due(q *consumequeue.Queue, allBefore int64, age time.Duration, agedBefore int64) (before int64, err error) {
+	first, end := k.served(q)
+	if age > 0 {
+		young := ages.Younger(age.Milliseconds(), k.store.Now())
+		before, err = k.opts.OffsetAt(q, young, first, min(first+1, end)) // mostly the first message is young
+		if err == nil && before > first {
+			before, err = k.opts.OffsetAt(q, young, first, min(end, agedBefore))
 		}
 	}
+	if before = max(before, allBefore); err != nil || before <= first {
+		return 0, err
+	}
+	return before, nil
+}
+
+// TrimAll is Trim for any number of trims. announce precedes each batch, and its result follows one that is stored.
+// A batch that fails does not stop the others.
+func (k *Service) TrimAll(ctx context.Context, trims []catalog.Entry, announce func(context.Context, []catalog.Entry) (stored func())) (err error) {
+	rd := k.store.Reader()
 	for part := range slices.Chunk(trims, maxTrims) {
 		stored := announce(ctx, part)
 		err = cmp.Or(err, k.Trim(ctx, part...))

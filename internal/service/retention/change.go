@@ -32,5 +32,6 @@ func (r *Retainer) Change(ctx context.Context, rules *Rules, settle func(old *Ru
 func (r *Retainer) swap(rules *Rules) (old *Rules) {
 	r.limiting.Lock()
 	defer r.limiting.Unlock()
+	defer r.ForgetTopics()
 	return r.rules.Swap(rules)
 }

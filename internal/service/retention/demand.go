@@ -11,7 +11,7 @@ import (
 // demand is what the rules or a request want at one moment. The zero value takes only what is dead.
 type demand struct {
 	age     time.Duration // of the messages that are due, or 0
-	byTopic bool          // Rules.TopicAge applies
+	byTopic bool          // the ages of topics apply
 	excess  int64         // bytes that a limit on size wants freed, if positive
 	minAge  time.Duration // of the messages that this limit may take
 	force   bool

@@ -28,9 +28,9 @@ func (r *Retainer) ageLastSegment(ctx context.Context, run *expiry) error {
 	switch {
 	case !isOld, !run.mayDelete(1):
 		return nil
-	case !r.leavesCheaply():
-		return r.store.TrimOld(ctx, age)
-	case !isOnly:
+	case !r.leavesCheaply() && r.store.MayTrimOld():
+		return r.trimTopics(ctx, age)
+	case !r.leavesCheaply(), !isOnly:
 		return nil
 	}
 	if err := r.store.LeaveSegment(ctx, f.Start); err != nil {

@@ -43,6 +43,7 @@ type served struct {
 	kept.Span
 	queue  *consumequeue.Queue
 	young  int64           // the first that neither its topic's age takes, nor the age of kept messages
+	ownAge bool            // the age of segments does not apply
 	unread removals.Unread // the first that a group keeps past an age, or math.MaxInt64
 	firm   removals.Unread // the same for a limit on size
 }
@@ -62,11 +63,13 @@ func (r *Retainer) newSurvey(d demand, seeksDead bool) (*survey, error) {
 	case !seeksDead:
 	case hasKept, s.start > 0 && r.lacksRoom(): // there may be nothing left to remove
 		s.reach = math.MaxInt64
+	case r.topics.haveDropped(): // the check points and retries of their jobs may follow the last trim by any distance
+		s.reach = math.MaxInt64
 	case removal > s.start:
 		s.reach = removal + r.files.Log.SegmentSize()
 	}
 	s.reach = max(s.reach, r.store.Agreed())
-	mayFindMore := seeksDead && (hasKept || d.byTopic && r.Rules().TopicAge != nil)
+	mayFindMore := seeksDead && (hasKept || d.byTopic && r.Rules().byTopic())
 	if d.excess <= 0 && max(s.aged, s.reach) <= s.start && !mayFindMore {
 		return nil, nil
 	}
@@ -82,10 +85,13 @@ func (s *survey) findServed() error {
 		if isRead && strings.HasPrefix(q.Topic(), names.RetryPrefix) { // a retry is dead once its group has read it
 			in.From = max(in.From, u.Offset)
 		}
+		rules, ownAge := s.rulesOf(q.Topic())
+		in.ownAge = ownAge
+		s.leaveDropped(&in)
 		if in.From >= in.To {
 			continue
 		}
-		if err := s.findYoung(&in); err != nil {
+		if err := s.findYoung(&in, rules.MaxAge); err != nil {
 			return err
 		}
 		s.served = append(s.served, in)
@@ -94,6 +100,24 @@ func (s *survey) findServed() error {
 		s.reach = max(s.reach, s.young+s.files.Log.SegmentSize())
 	}
 	return nil
+}
+
+// leaveDropped leaves out what DropFinished and the MaxBytes of a topic have taken after an open job, where no trim can.
+func (s *survey) leaveDropped(in *served) {
+	dropped := min(s.topics.droppedOf(in.queue), in.firm.Offset, in.To)
+	if dropped > in.From {
+		in.From = dropped
+		s.noteOld(in.queue, dropped-1)
+	}
+}
+
+// noteOld moves young past the message at a queue offset.
+func (s *survey) noteOld(q *consumequeue.Queue, at int64) {
+	u, err := s.engine.Reader.Unit(q, at)
+	if err != nil || !u.Valid() || u.IsFiller() {
+		u.PhysicalOffset = s.engine.Reader.Dispatched()
+	}
+	s.young = max(s.young, u.PhysicalOffset+1)
 }
 
 // keptBy returns a function that finds the first message of a queue that a group of at least some grip keeps.
@@ -108,7 +132,7 @@ func (s *survey) keptBy(least service.Grip) func(*consumequeue.Queue) removals.U
 }
 
 // findYoung applies the ages that go by single messages. Trims apply that of a topic too, but they stop at an open job.
-func (s *survey) findYoung(in *served) error {
+func (s *survey) findYoung(in *served, topicAge time.Duration) error {
 	rd := s.engine.Reader
 	in.young = in.From
 	pass := func(age time.Duration, to int64) (err error) {
@@ -122,19 +146,19 @@ func (s *survey) findYoung(in *served) error {
 		return err
 	}
 	k, _ := rd.KeptOf(in.queue)
-	err := pass(s.age, min(k.End(), in.To))
-	if ageOf := s.Rules().TopicAge; err == nil && s.byTopic && ageOf != nil {
-		err = pass(ageOf(in.queue.Topic()), in.To)
+	keptTo := min(k.End(), in.To)
+	if in.ownAge {
+		keptTo = 0
 	}
-	if in.young < min(k.End(), in.To) { // the clock has gone back, if later segments seem older
+	err := pass(s.age, keptTo)
+	if err == nil && s.byTopic {
+		err = pass(topicAge, in.To)
+	}
+	if in.young < keptTo { // the clock has gone back, if later segments seem older
 		s.aged = 0
 	}
 	if last := min(in.young, in.unread.Offset) - 1; err == nil && last >= in.From {
-		u, failure := rd.Unit(in.queue, last)
-		if failure != nil || !u.Valid() || u.IsFiller() {
-			u.PhysicalOffset = rd.Dispatched()
-		}
-		s.young = max(s.young, u.PhysicalOffset+1)
+		s.noteOld(in.queue, last)
 	}
 	return err
 }
@@ -167,7 +191,7 @@ func (s *survey) liveBefore(end, cutoff int64) (*liveSet, error) {
 	set := &liveSet{queues: map[names.Queue]kept.Live{}, byName: map[names.Queue]*consumequeue.Queue{}, unreadAt: math.MaxInt64}
 	for i := range s.served {
 		in := &s.served[i]
-		if takesAll := end <= max(cutoff, s.aged); takesAll && in.unread.Offset >= in.To {
+		if takesAll := end <= max(cutoff, s.aged); takesAll && !in.ownAge && in.unread.Offset >= in.To {
 			continue
 		}
 		from, err := s.firstLive(in, cutoff, set)
@@ -199,6 +223,12 @@ func (s *survey) liveBefore(end, cutoff int64) (*liveSet, error) {
 func (s *survey) firstLive(in *served, cutoff int64, set *liveSet) (int64, error) {
 	byAge, err1 := s.offsetAt(in.queue, s.aged)
 	bySize, err2 := s.offsetAt(in.queue, cutoff)
+	if in.ownAge {
+		byAge = 0
+	}
+	if in.ownAge && s.minAge > 0 { // the disk only hastens the store's age
+		bySize = 0
+	}
 	byAge = max(byAge, in.young)
 	from := max(in.From, min(byAge, in.unread.Offset), min(bySize, in.firm.Offset))
 	keeper, refusesPuts := in.unread, s.excess > 0 && in.firm.Offset < in.To

@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -55,10 +56,21 @@ type Store interface {
 	PublishOffsets(ctx context.Context)
 	// CountMissed precedes the loss of some kept messages. Its result follows it.
 	CountMissed(ctx context.Context, taken map[*consumequeue.Queue]kept.Span) (stored func())
-	// TrimAged applies Rules.TopicAge.
-	TrimAged(ctx context.Context) error
-	// TrimOld trims the messages that have an age, unless their topic has its own, or the store must not append by itself.
-	TrimOld(ctx context.Context, age time.Duration) error
+	// SaveOffsets makes the offsets of all groups outlive a crash, if it can.
+	SaveOffsets()
+	// EachUnfinished visits the jobs of all groups. visit must not call the store.
+	EachUnfinished(ctx context.Context, visit func(service.Unfinished)) error
+	// WaitWritten returns once the queues have all messages that are in the log.
+	WaitWritten(ctx context.Context) error
+
+	// MayTrim reports whether the store writes trims by itself. MayTrimOld reports whether it does so for Rules.MaxAge too.
+	MayTrim() bool
+	MayTrimOld() bool
+	// Due returns the queue offset before which a trim would take messages, or 0. It takes those before one offset, and those
+	// before another that have an age, unless that is 0.
+	Due(q *consumequeue.Queue, allBefore int64, age time.Duration, agedBefore int64) (int64, error)
+	// Trim stores trims, and counts what the groups miss by them.
+	Trim(ctx context.Context, trims []catalog.Entry) error
 
 	// MayLeave reports whether the store appends by itself, and neither a broker group nor a backup copies its log.
 	MayLeave() bool
@@ -129,6 +141,7 @@ type Retainer struct {
 	full    atomic.Pointer[Full]     // set while RefuseRatio refuses puts
 	blocked atomic.Pointer[obstacle] // what has ended the last deletion, or nil
 	gauge   gauge
+	topics  topics
 
 	jobCosts atomic.Pointer[map[string]int64] // see write.Limits.JobCost; never nil
 
@@ -157,6 +170,7 @@ func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 		trimmedTo: -1, sweptTo: -1, unreadable: map[uint64]bool{}, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
 	}
 	r.rules.Store(rules)
+	r.topics.quotas, r.topics.dropped = map[string]*quota{}, map[*consumequeue.Queue]int64{}
 	r.jobCosts.Store(new(map[string]int64))
 	r.Size.Exceeded, r.Size.End = make(chan struct{}, 1), f.Log.Queue().Written
 	r.measure(true)
@@ -254,7 +268,7 @@ func (r *Retainer) round(ctx context.Context) error {
 	run := r.newRound()
 	run.demand = r.byRules
 	defer r.hadRound.Store(true)
-	return errors.Join(r.store.TrimAged(ctx), r.expireAndRest(ctx, run)) // a trim needs room, which only the deletion may make
+	return errors.Join(r.trimTopics(ctx, 0), r.expireAndRest(ctx, run)) // a trim needs room, which only the deletion may make
 }
 
 // CatchUp applies the ages in a store that closes before the end of its first round. It begins no step after half a second.
@@ -268,7 +282,7 @@ func (r *Retainer) CatchUp(ctx context.Context) {
 		run := r.newRound()
 		run.pause = 0
 		run.demand = func() demand { return demand{age: r.dueAge(), byTopic: true} }
-		return errors.Join(r.store.TrimAged(ctx), r.expireAndRest(ctx, run))
+		return errors.Join(r.trimTopics(ctx, 0), r.expireAndRest(ctx, run))
 	})
 	if err != nil && ctx.Err() == nil {
 		r.logger.Warn("old messages not deleted", "err", err)
@@ -287,7 +301,7 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 	defer r.Unlock()
 	start, _ := r.files.Log.Bounds()
 	mayFindAny := r.store.LastRemoval() > start || !r.files.Kept.List().IsEmpty() || start > 0 && r.lacksRoom()
-	if !mayFindAny {
+	if !mayFindAny && !r.topics.haveDropped() {
 		return nil
 	}
 	defer r.applyRefuseRatio()
@@ -336,7 +350,7 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 		err := r.preview(ctx, run)
 		return run.Result, err
 	}
-	err := r.store.TrimAged(ctx)
+	err := r.trimTopics(ctx, 0)
 	err = cmp.Or(r.expire(ctx, run), err)
 	r.applyRefuseRatio()
 	if r.refuses() {

@@ -16,6 +16,7 @@ type Rules struct {
 	Location       *time.Location
 	MaxBytes       int64
 	MaxDisk        int64
+	Topic          func(topic string) TopicRules
 	TopicAge       func(topic string) time.Duration
 	KeepUnconsumed bool
 	RefuseWhenFull bool
@@ -30,6 +31,13 @@ type Rules struct {
 	Interval       time.Duration
 	KeepQueues     bool
 	OnDelete       func(names []string)
+}
+
+// TopicRules is the root package's TopicRules.
+type TopicRules = struct {
+	MaxAge       time.Duration
+	MaxBytes     int64
+	DropFinished bool
 }
 
 const (
@@ -50,8 +58,11 @@ func above(u mappedfile.Usage, limit float64) bool { return limit > 0 && u.Ratio
 
 // Automatic reports whether any rule is set.
 func (r *Rules) Automatic() bool {
-	return r.MaxAge > 0 || r.MaxBytes > 0 || r.MaxDisk > 0 || r.byDisk() || r.TopicAge != nil
+	return r.MaxAge > 0 || r.MaxBytes > 0 || r.MaxDisk > 0 || r.byDisk() || r.byTopic()
 }
+
+// byTopic reports whether a topic may have rules of its own.
+func (r *Rules) byTopic() bool { return r.Topic != nil || r.TopicAge != nil }
 
 // Garbage returns how many bytes of replaced messages the compacted topics may keep, or 0 for any number.
 func (r *Rules) Garbage() int64 { return r.MaxDisk / 16 }

@@ -85,7 +85,7 @@ var ownFlags = map[string]string{
 	"follow":  "cut-back start-over",
 	"import":  "group queues any-queue delayed stream",
 	"resend":  "rate keep-going cursor",
-	"expire":  "force queues ignore-uploads",
+	"expire":  "force all-topics queues ignore-uploads",
 	"plan":    "start-anew undelete",
 	"recover": "start-anew undelete",
 	"rebuild": "from until",

@@ -56,7 +56,7 @@ type expiredRow struct {
 func expireVerb(a *cli.App) *cobra.Command {
 	var w stores.Writing
 	var o rocketstore.ExpireOptions
-	var queues bool
+	var queues, allTopics bool
 	cmd := &cobra.Command{
 		Use:   "expire DIR [--older-than 72h] [--max-bytes N] [--dry-run]",
 		Short: "Delete the oldest segments and the files that depend on them",
@@ -74,6 +74,9 @@ If the store's program has set KeepUnconsumed, --older-than also stops at a mess
 group has yet to read. --force overrides that, and so does --max-bytes, as in the program.
 With RefuseWhenFull, only --force takes such a message or a dead letter.
 
+If the program has rules for single topics, it may keep some of them longer. expire does not know
+those rules, so --older-than then needs --all-topics.
+
 Queue, index, state table and redo log files that refer only to deleted messages are deleted too.
 Without either flag, expire deletes only such files.
 
@@ -82,7 +85,7 @@ old offset, but RocketMQ restarts it at 0.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			w.Options.HoldDelayed, w.Options.ReadOnly, w.Options.Retention.KeepQueues = true, o.DryRun, !queues
-			done, err := expireStore(cmd.Context(), a, args[0], &w.Options, o)
+			done, err := expireStore(cmd.Context(), a, args[0], &w.Options, o, allTopics)
 			if err != nil && len(done.Files) > 0 {
 				return errors.Join(printExpired(a, done, o.DryRun, 0), err)
 			}
@@ -103,17 +106,24 @@ old offset, but RocketMQ restarts it at 0.`,
 	f.BoolVar(&o.DryRun, "dry-run", false, "list the files without deleting them")
 	f.BoolVar(&o.Force, "force", false, "also delete waiting delayed messages, open transactions, remembered ids and unconsumed messages")
 	f.BoolVar(&w.Options.Retention.IgnoreUploads, "ignore-uploads", false, "also delete what RocketMQ has yet to upload to tiered storage")
+	f.BoolVar(&allTopics, "all-topics", false, "apply --older-than even to topics that the store's program keeps longer")
 	f.BoolVar(&queues, "queues", false, "remove queues that have no message left")
 	return cmd
 }
 
-func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.Options, o rocketstore.ExpireOptions) (done rocketstore.Expired, err error) {
+var errTopicRules = errors.New("the store's program has rules for single topics, and may keep some longer than --older-than: " +
+	"let the program delete, or add --all-topics to take the old messages of every topic")
+
+func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.Options, o rocketstore.ExpireOptions, allTopics bool) (done rocketstore.Expired, err error) {
 	if o.OlderThan < 0 || o.MaxBytes < 0 {
 		return done, errors.New("--older-than and --max-bytes must not be negative")
 	}
 	s, err := stores.Open(ctx, a, dir, opts)
 	if err != nil {
 		return done, err
+	}
+	if o.OlderThan > 0 && !allTopics && (*assembly.Store)(s).HasTopicRules() {
+		return done, errors.Join(errTopicRules, s.Close(context.WithoutCancel(ctx)))
 	}
 	done, err = s.Expire(ctx, o)
 	if consumer := (*assembly.Store)(s).Retention().Overtaken(); consumer != "" {
