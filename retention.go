@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Retention decides when the oldest commit log segments are deleted, with the queue and index files that depend on them.
+// Retention decides which messages a store keeps. Most programs set MaxAge and MaxDisk, and perhaps Topic.
 // The zero value deletes only what [Store.Trim] and [Store.DeleteTopic] have removed, and finished copies of jobs and timers.
 // A RocketMQ broker keeps 72 hours by default. The rules work in the background. [Store.Expire] deletes on request.
 //
@@ -25,32 +25,20 @@ type Retention struct {
 	// A store with a backup, live copies or a broker group trims the old messages of its last segment instead. So does one whose limit
 	// on size has no room for another segment. Java: fileReservedTime, 72 h.
 	MaxAge time.Duration
-	// Hours are the hours of the day, 0 to 23, in which MaxAge applies. Default: every hour. What is overdue by a day goes at
-	// any hour, and so does all that is due on a full disk. Java: deleteWhen, 4 o'clock.
-	Hours []int
-	// Location is the time zone of Hours. Default time.Local.
-	Location *time.Location
-	// MaxBytes limits the total length of the commit log with its kept files, at any hour. 0 means no limit. It acts as soon as a put exceeds
-	// it, and slows puts down if they outrun deletion. If you set FilesPerRound or Interval, they come first.
-	MaxBytes int64
-	// MaxDisk limits the disk space of the whole directory, in bytes. 0 means no limit. It deletes what MaxBytes may, at once and
-	// at any pace. If that is not enough, puts fail with [ErrDiskFull]; what is [Owed] is still delivered.
+	// MaxDisk limits the disk space of the whole directory, in bytes. 0 means no limit. At the limit, the oldest messages go at once.
+	// If that is not enough, puts fail with [ErrDiskFull]; what is [Owed] is still delivered.
 	// No put is refused while timers, jobs, ids, values, compacted topics and the files of queues take at most a third of it, unless
 	// something that cannot be copied holds the oldest segment. [Store.Err] names that.
 	//
 	// A new store chooses the sizes of its files to fit the limit and its volume, unless the options give them. A segment then has up to
 	// a sixteenth of the limit, and a message must fit into one. Open refuses a limit that the sizes cannot meet, and names the smallest.
 	MaxDisk int64
-
 	// Topic returns the rules of one topic. It is not asked about compacted topics. Rounds and puts call it, possibly at the same time.
 	// It may read [Store.Value], but must not change or close the store, or wait for anyone who does.
 	// While it is set, `storectl expire --older-than` needs --all-topics, because a tool cannot know these rules.
 	Topic func(topic string) TopicRules
-	// TopicAge returns how long a topic keeps its messages, or 0 for no limit of its own. Each round trims older messages as
-	// [Store.Trim] does, at any hour, but not from an open job on. An age above MaxAge has no effect. TopicAge may read
-	// [Store.Value]. It is not asked about compacted topics. It runs under retention's lock, so it must not change or close the store.
-	TopicAge func(topic string) time.Duration
-	// KeepUnconsumed keeps a message past MaxAge and TopicAge until every group with an offset in its topic has passed it.
+
+	// KeepUnconsumed keeps a message past every age until every group with an offset in its topic has passed it.
 	// MaxBytes, MaxDisk and the ratios still delete it, unless RefuseWhenFull is set. [GroupStatus].Missed counts those messages.
 	// Opening for writing records the value in the store, and storectl obeys it.
 	KeepUnconsumed bool
@@ -60,10 +48,46 @@ type Retention struct {
 	// Dead letters stay too, until they are redriven, cancelled or older than MaxAge.
 	// It implies KeepUnconsumed, and is recorded in the same way.
 	RefuseWhenFull bool
+
 	// NoKeptFiles lets RocketMQ take the directory over at any time, without `storectl convert`. Retention then copies nothing:
 	// the oldest live message of any topic, and anything [Owed], holds its segment and all later ones. It is recorded like
 	// KeepUnconsumed. Kept files that exist already are read until their messages have gone.
 	NoKeptFiles bool
+
+	// RetentionDetails has what few programs need. Set its fields like the others, as in Retention{MaxAge: day, Hours: []int{4}}.
+	RetentionDetails
+}
+
+// TopicRules are the rules of one topic; see [Retention].Topic. The zero value leaves the topic to the rules of the store.
+// The store's limits on size count all topics, and take the oldest messages whatever their topic's age.
+type TopicRules = struct {
+	// MaxAge replaces the store's MaxAge, and ExpireOptions.OlderThan. It may be shorter or longer, or [Forever].
+	MaxAge time.Duration
+	// MaxBytes limits the size of the topic's records, over all its queues. The oldest go, and puts never get more than an eighth
+	// ahead of that. If a group keeps them, as a work queue does, puts to this topic fail with [ErrDiskFull], and other topics go on.
+	// Timed messages and transactions count from their delivery. It has no effect on the topics of retries and dead letters.
+	MaxBytes int64
+	// DropFinished drops each message in the round after all groups of the topic have finished it. A topic without a group keeps
+	// its messages. A work queue counts from its opening, and any other group from its first stored offset in the topic.
+	DropFinished bool
+}
+
+// Forever is the [TopicRules].MaxAge of a topic whose messages no age takes.
+const Forever time.Duration = math.MaxInt64
+
+// RetentionDetails is the part of [Retention] that few programs need: RocketMQ's hours and disk ratios, the pace, and hooks.
+type RetentionDetails = struct {
+	// MaxBytes limits the total length of the commit log with its kept files, at any hour. 0 means no limit. It acts as soon as a put exceeds
+	// it, and slows puts down if they outrun deletion. If you set FilesPerRound or Interval, they come first.
+	MaxBytes int64
+	// TopicAge is the older form of [TopicRules].MaxAge, for the topics to which Topic gives no age. An age above MaxAge has no effect.
+	// It has the same limits as Topic on what it may call.
+	TopicAge func(topic string) time.Duration
+	// Hours are the hours of the day, 0 to 23, in which MaxAge applies. Default: every hour. What is overdue by a day goes at
+	// any hour, and so does all that is due on a full disk. Java: deleteWhen, 4 o'clock.
+	Hours []int
+	// Location is the time zone of Hours. Default time.Local.
+	Location *time.Location
 	// IgnoreUploads lets the rules delete messages that RocketMQ has yet to upload to tiered storage. Set it once RocketMQ will
 	// not return: it destroys the tiered copy of a queue whose next message is gone.
 	IgnoreUploads bool
@@ -96,23 +120,6 @@ type Retention struct {
 	// It runs under retention's lock, so it must not call the store.
 	OnDelete func(names []string)
 }
-
-// TopicRules are the rules of one topic; see [Retention].Topic. The zero value leaves the topic to the rules of the store.
-// The store's limits on size count all topics, and take the oldest messages whatever their topic's age.
-type TopicRules = struct {
-	// MaxAge replaces the store's MaxAge, and ExpireOptions.OlderThan. It may be shorter or longer, or [Forever].
-	MaxAge time.Duration
-	// MaxBytes limits the size of the topic's records, over all its queues. The oldest go, and puts never get more than an eighth
-	// ahead of that. If a group keeps them, as a work queue does, puts to this topic fail with [ErrDiskFull], and other topics go on.
-	// Timed messages and transactions count from their delivery. It has no effect on the topics of retries and dead letters.
-	MaxBytes int64
-	// DropFinished drops each message in the round after all groups of the topic have finished it. A topic without a group keeps
-	// its messages. A work queue counts from its opening, and any other group from its first stored offset in the topic.
-	DropFinished bool
-}
-
-// Forever is the [TopicRules].MaxAge of a topic whose messages no age takes.
-const Forever time.Duration = math.MaxInt64
 
 // EveryHour returns all hours of the day, which is the default of [Retention].Hours.
 func EveryHour() []int {

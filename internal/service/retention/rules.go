@@ -12,25 +12,30 @@ import (
 // Rules is the root package's Retention, which explains the fields.
 type Rules struct {
 	MaxAge         time.Duration
-	Hours          []int
-	Location       *time.Location
-	MaxBytes       int64
 	MaxDisk        int64
 	Topic          func(topic string) TopicRules
-	TopicAge       func(topic string) time.Duration
 	KeepUnconsumed bool
 	RefuseWhenFull bool
 	NoKeptFiles    bool
-	IgnoreUploads  bool
-	DiskRatio      float64
-	ForceRatio     float64
-	RefuseRatio    float64
-	Usage          func() (mappedfile.Usage, error)
-	Every          time.Duration
-	FilesPerRound  int
-	Interval       time.Duration
-	KeepQueues     bool
-	OnDelete       func(names []string)
+	RetentionDetails
+}
+
+// RetentionDetails is the root package's type of that name. Two aliases of equal structs are one type, so Rules converts to Retention.
+type RetentionDetails = struct {
+	MaxBytes      int64
+	TopicAge      func(topic string) time.Duration
+	Hours         []int
+	Location      *time.Location
+	IgnoreUploads bool
+	DiskRatio     float64
+	ForceRatio    float64
+	RefuseRatio   float64
+	Usage         func() (mappedfile.Usage, error)
+	Every         time.Duration
+	FilesPerRound int
+	Interval      time.Duration
+	KeepQueues    bool
+	OnDelete      func(names []string)
 }
 
 // TopicRules is the root package's TopicRules.
