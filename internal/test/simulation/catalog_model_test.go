@@ -138,7 +138,7 @@ func (m *model) checkAged(e entry, now int64) {
 	if age == 0 && m.agesLog { // a store that cannot leave its last segment trims it
 		age = logAge
 	}
-	if age == 0 || e.Kind != catalog.Trim {
+	if age == 0 && !m.ruled || e.Kind != catalog.Trim {
 		fail("nobody has asked for the entry at %d: %v", e.At, e)
 	}
 	taken := slices.DeleteFunc(m.readable(), func(r *record) bool { return !removes(e, r) })
@@ -146,8 +146,11 @@ func (m *model) checkAged(e entry, now int64) {
 		if slices.ContainsFunc(m.licencesFor(r, m.holdings), func(l licence) bool { return l.anyAge }) {
 			continue // a limit of size has deleted it since the last look at the log
 		}
-		if !m.mayBeOld(r, age, now) {
-			fail("TopicAge trims #%d after %d ms", r.Flag, now-r.StoreTimestamp)
+		if m.ruled && m.topicRulesTake(r) {
+			continue
+		}
+		if age == 0 || !m.mayBeOld(r, age, now) {
+			fail("retention trims #%d after %d ms", r.Flag, now-r.StoreTimestamp)
 		}
 	}
 	taken = slices.DeleteFunc(taken, func(r *record) bool { return m.segmentAt(r.PhysicalOffset).forced }) // force has come first

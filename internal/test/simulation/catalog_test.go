@@ -143,7 +143,7 @@ func isMessage(r *record) bool {
 
 // growOld makes the rules for topics and for consumption meet old messages, of which a group has read some.
 func (w *world) growOld() {
-	if r := &w.opts.Retention; r.KeepUnconsumed || r.TopicAge != nil {
+	if r := &w.opts.Retention; r.KeepUnconsumed || r.TopicAge != nil || r.Topic != nil {
 		w.flood()
 		w.consume()
 		w.sleep(pick(w, time.Second, topicAge(jobTopic)))
@@ -227,7 +227,8 @@ func (w *world) keepUnconsumed(f func()) {
 	// A run that is under way has read the offsets before its first deletion.
 	if w.opts.Retention.KeepUnconsumed && !w.overridesGroups() && len(w.model.asked) == 0 && !w.inDeletion() {
 		unread = slices.DeleteFunc(w.model.readable(), func(r *record) bool {
-			return !isMessage(r) || w.model.compacts(queueOf(r)) || !slices.ContainsFunc([]string{consumerGroup, batchGroup}, func(group string) bool {
+			hasLimit := w.opts.Retention.Topic != nil && string(r.Topic) == rareTopic && !w.opts.Retention.RefuseWhenFull
+			return hasLimit || !isMessage(r) || w.model.compacts(queueOf(r)) || !slices.ContainsFunc([]string{consumerGroup, batchGroup}, func(group string) bool {
 				offsets := (*assembly.Store)(w.store).GroupOffsets(string(r.Topic), group)
 				return len(offsets) > 0 && offsets[r.QueueID] <= r.QueueOffset
 			})
@@ -244,6 +245,7 @@ func (w *world) keepUnconsumed(f func()) {
 
 // checkTrimmedByAge checks that TopicAge has taken the messages before a physical offset that were too old at a time.
 func (w *world) checkTrimmedByAge(before, now int64) {
+	w.checkRareLimit()
 	rules := &w.opts.Retention
 	if rules.TopicAge == nil || !w.unharmed() {
 		return

@@ -187,7 +187,8 @@ func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.
 		return
 	}
 	keeps := func(r *record) bool {
-		return had.serves(r) && r.PhysicalOffset < next && (!w.isOld(r, o.OlderThan, now) || !w.isOld(cmp.Or(w.standIn(r, now), r), o.OlderThan, now))
+		staysForever := w.opts.Retention.Topic != nil && string(r.Topic) == rareTopic
+		return had.serves(r) && r.PhysicalOffset < next && (staysForever || !w.isOld(r, o.OlderThan, now) || !w.isOld(cmp.Or(w.standIn(r, now), r), o.OlderThan, now))
 	}
 	if !slices.ContainsFunc(w.model.log, keeps) {
 		fail("Expire has left the old segment at %d", w.model.start)

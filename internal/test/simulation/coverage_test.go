@@ -59,8 +59,8 @@ func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
 		look(reflect.TypeFor[assembly.Store](), name, `\.`+name+`\b`)
 	}
 	for _, v := range []any{rocketstore.Options{}, rocketstore.Retention{}, rocketstore.Checks{}, rocketstore.Compaction{}, rocketstore.ExpireOptions{}} {
-		for f := range reflect.TypeOf(v).Fields() {
-			if f.IsExported() {
+		for _, f := range reflect.VisibleFields(reflect.TypeOf(v)) {
+			if f.IsExported() && !f.Anonymous {
 				look(reflect.TypeOf(v), f.Name, `\b(`+f.Name+`:|[or]\.`+f.Name+`\b.* = )`)
 			}
 		}

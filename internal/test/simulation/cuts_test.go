@@ -247,7 +247,8 @@ func (m *model) undo(at int64, gone []string) {
 // right after a cut.
 func (w *world) hasTrimmedAt(physical, since int64) bool {
 	w.settle()
-	return w.opts.Retention.TopicAge != nil && !slices.ContainsFunc(w.model.live(), func(r *record) bool {
+	trims := w.opts.Retention.TopicAge != nil || w.opts.Retention.Topic != nil
+	return trims && !slices.ContainsFunc(w.model.live(), func(r *record) bool {
 		return r.PhysicalOffset >= physical && (r.StoreTimestamp < since || !catalog.Is(r) && !batchlog.IsHead(r))
 	})
 }

@@ -46,6 +46,8 @@
 // In every thirteenth, workers go by priority: -sim.from=8 -sim.stride=13.
 // In one of 31, they use Run, Fail, Postpone, TryReceive and Resume, and single jobs are listed, cancelled and retried: -sim.from=3 -sim.stride=31.
 //
+// One in 37 has Retention.Topic: jobs are dropped once finished, and a topic stays for ever, within a limit: -sim.from=7 -sim.stride=37.
+//
 // One seed in 17 also puts its messages into light queues: -sim.from=4 -sim.stride=17.
 //
 // One in 19 has a continuous backup: -sim.from=5 -sim.stride=19. Requests fail, and the process dies during them. A restored

@@ -98,6 +98,7 @@ type licence struct {
 	anyAge bool          // a limit is exceeded, or the model cannot tell the age
 	age    time.Duration // of the messages that are due, or 0
 	topics bool          // TopicAge applies
+	ruled  bool          // Topic does
 	now    int64         // the store's clock, ms
 
 	forced bool
@@ -136,7 +137,7 @@ func (w *world) licenceFor(d deletion) licence {
 	w.overLimit = goesOn || exceeds(rules.MaxBytes) || exceeds(call.MaxBytes) || w.refusesAtMaxBytes() ||
 		rules.MaxDisk > 0 || rules.DiskRatio > 0 || rules.ForceRatio > 0
 	w.deleting = d.when
-	l := licence{age: w.leastAge(), topics: rules.TopicAge != nil, now: d.shown, forced: d.forced}
+	l := licence{age: w.leastAge(), topics: rules.TopicAge != nil, ruled: rules.Topic != nil, now: d.shown, forced: d.forced}
 	const longestRun = 2 * time.Second // a run reads the clock only at its start
 	hasJumped := time.Since(w.clock.moved) < longestRun && (rules.MaxAge > 0 || l.topics)
 	mayFinishCall := w.model.deletes && !w.unharmed() // after a fault, the store may finish the deletion of an earlier call
@@ -147,6 +148,12 @@ func (w *world) licenceFor(d deletion) licence {
 
 // mayTake reports whether consumers may lose a message.
 func (m *model) mayTake(l licence, r *record) bool {
+	if l.ruled && m.topicRulesTake(r) {
+		return true
+	}
+	if l.ruled && string(r.Topic) == rareTopic {
+		l.age = 0
+	}
 	ownAge := topicAge(string(r.Topic))
 	return l.anyAge || l.age > 0 && m.mayBeOld(r, l.age, l.now) || l.topics && ownAge > 0 && m.mayBeOld(r, ownAge, l.now)
 }

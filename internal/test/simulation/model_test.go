@@ -79,6 +79,7 @@ type model struct {
 	values   []entry // the changes of values in log
 	asked    []entry // the removals that may still appear
 	ages     bool    // TopicAge has been set
+	ruled    bool    // Topic has been set
 	agesLog  bool    // MaxAge has been set
 	mayBeOld func(r *record, age time.Duration, now int64) bool
 

@@ -78,6 +78,7 @@ func (w *world) drawOptions() rocketstore.Options {
 	o.Retention.NoKeptFiles = w.forbidsKept
 	w.model.deletes = w.model.deletes || o.Retention.Every > 0
 	w.model.ages = w.model.ages || o.Retention.TopicAge != nil
+	w.model.ruled = w.model.ruled || o.Retention.Topic != nil
 	w.model.agesLog = w.model.agesLog || o.Retention.MaxAge > 0
 	if !w.usesKeys || w.oneIn(4) {
 		o.Tables = []config.Table{new(config.Topics)}
@@ -115,6 +116,10 @@ func (w *world) drawRetention() rocketstore.Retention {
 	}
 	if w.isUniform {
 		r.KeepUnconsumed, r.TopicAge = false, nil
+	}
+	if w.rulesTopics {
+		r.Topic, r.TopicAge = w.model.topicRules, nil
+		w.say("rules of topics")
 	}
 	r.Usage = func() (mappedfile.Usage, error) {
 		used := w.used.Load()

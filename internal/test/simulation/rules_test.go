@@ -29,6 +29,7 @@ func (w *world) changeRetention() {
 		w.say("SetRetention %v %d B, ratios %v %v %v, ages %t, keep %t", r.MaxAge, r.MaxBytes, r.DiskRatio, r.ForceRatio, r.RefuseRatio, r.TopicAge != nil, r.KeepUnconsumed)
 		hasRules := r.Every > 0 || r.DiskRatio > 0 || r.ForceRatio > 0 // the ratios of a member may be its only rules
 		w.model.deletes, w.model.ages = w.model.deletes || hasRules, w.model.ages || r.TopicAge != nil
+		w.model.ruled = w.model.ruled || r.Topic != nil
 		w.model.agesLog = w.model.agesLog || r.MaxAge > 0
 		if err := w.store.SetRetention(w.ctx, r); err != nil {
 			w.ok("SetRetention", err)

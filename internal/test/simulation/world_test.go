@@ -47,6 +47,7 @@ type world struct {
 	usesKeys      bool // the history has keyedTopic
 	usesLight     bool
 	forbidsKept   bool
+	rulesTopics   bool // see rulesTopics
 	isUniform     bool
 	hasTrimmed    bool // the end of a history trims a uniform log too
 	usesOrderKeys bool
@@ -86,6 +87,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed) && !isUniform(seed)}
 	w.stopping = w.ctx
 	w.backPressure, w.forbidsKept, w.isUniform = seed%4 != 0, forbidsKept(seed), isUniform(seed)
+	w.rulesTopics = rulesTopics(seed)
 	if seed%3 == 1 {
 		ended, cancel := context.WithCancel(w.ctx)
 		cancel()
@@ -157,7 +159,7 @@ func (w *world) ok(what string, err error) bool {
 	if err == nil {
 		return true
 	}
-	if _, full := errors.AsType[*retention.Full](err); w.healthy() && (!full || !w.refusing) && !w.lacksRoom(what, err) {
+	if _, full := errors.AsType[*retention.Full](err); w.healthy() && (!full || !w.refusing) && !w.isTopicFull(err) && !w.lacksRoom(what, err) {
 		fail(what+" fails without a fault: %v", err)
 	}
 	w.say("%s: %.200v", what, err)
