@@ -81,6 +81,20 @@ func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
 
 func (r retainedStore) LastRemoval() int64 { return r.store.removals.LastRemoval() }
 
+// IsPlain allows the records that MaxAge writes itself: the empty batch after a segment that is left, and its trims.
+func (r retainedStore) IsPlain() bool {
+	s := r.store
+	for q := range s.queues.All() {
+		topic := q.Topic()
+		isOfAge := topic == names.BatchTopic || topic == names.CatalogTopic && s.removals.OnlyAges()
+		endsEarly := names.OfStore(topic) || strings.HasPrefix(topic, names.RetryPrefix) || s.compactor.Has(topic)
+		if endsEarly && !isOfAge {
+			return false
+		}
+	}
+	return true
+}
+
 // Served leaves out the store's own topics, whose services name what they need. A compacted topic has its own files, which get
 // each segment's messages before it goes.
 func (r retainedStore) Served(q *consumequeue.Queue) (span kept.Span) {

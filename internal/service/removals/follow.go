@@ -111,7 +111,7 @@ func (k *Service) reload() (missed int64, err error) {
 	defer k.mu.Unlock()
 	k.table, k.floors, k.progress, k.stale = table, floors{}, p, false
 	k.archived = map[*consumequeue.Queue]catalog.ArchiveFloor{}
-	for _, last := range []*atomic.Int64{&k.lastRemoval, &k.lastDeletion} {
+	for _, last := range []*atomic.Int64{&k.lastRemoval, &k.lastAsked, &k.lastDeletion} {
 		last.Store(min(last.Load(), max(0, table.Last.At)))
 	}
 	return missed, k.raiseFloors(table.Removals())
@@ -272,6 +272,9 @@ func (k *Service) raiseFloors(entries []catalog.Entry) (err error) {
 			continue
 		}
 		k.lastRemoval.Store(max(k.lastRemoval.Load(), e.At))
+		if e.Kind != catalog.Trim || e.Value != catalog.ByMaxAge {
+			k.lastAsked.Store(max(k.lastAsked.Load(), e.At))
+		}
 		if k.OnRemoval != nil {
 			k.OnRemoval(e.Name)
 		}

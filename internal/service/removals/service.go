@@ -47,8 +47,8 @@ type Service struct {
 	removed   chan struct{} // capacity 1; signalled after a removal
 
 	// The physical offsets of the last removal of any kind and of the last deletion of a topic, or 0.
-	lastRemoval, lastDeletion atomic.Int64
-	inFiles                   atomic.Int64 // records that the files covered when they were last read
+	lastRemoval, lastAsked, lastDeletion atomic.Int64
+	inFiles                              atomic.Int64 // records that the files covered when they were last read
 
 	saving  sync.Mutex       // held while the files are read or written
 	cached  catalog.Position // of catalog.CacheFile
@@ -114,8 +114,12 @@ func (k *Service) Hides(r *commitlog.Record) (removed bool) {
 	return removed
 }
 
-// LastRemoval returns the physical offset of the last trim or deletion of a topic, or 0.
-func (k *Service) LastRemoval() int64 { return k.lastRemoval.Load() }
+// LastRemoval returns the physical offset of the last trim or deletion of a topic, or 0. It leaves out the trims of MaxAge, which
+// must not give a store its first kept file.
+func (k *Service) LastRemoval() int64 { return k.lastAsked.Load() }
+
+// OnlyAges reports whether the store has had trims of MaxAge, and no other removal.
+func (k *Service) OnlyAges() bool { return k.lastRemoval.Load() > 0 && k.lastAsked.Load() == 0 }
 
 // LastDeletion returns the physical offset at which a topic was last deleted, or 0.
 func (k *Service) LastDeletion() int64 { return k.lastDeletion.Load() }

@@ -61,7 +61,7 @@ func (r *Retainer) newSurvey(d demand, seeksDead bool) (*survey, error) {
 	hasKept := !r.files.Kept.List().IsEmpty()
 	switch removal := r.store.LastRemoval(); {
 	case !seeksDead:
-	case hasKept, s.start > 0 && r.lacksRoom(): // there may be nothing left to remove
+	case hasKept, s.start > 0 && r.lacksRoom() && !r.store.IsPlain(): // there may be nothing left to remove
 		s.reach = math.MaxInt64
 	case r.topics.haveDropped(): // the check points and retries of their jobs may follow the last trim by any distance
 		s.reach = math.MaxInt64

@@ -42,6 +42,8 @@ type Store interface {
 	Removed() <-chan struct{}
 	// LastRemoval returns the physical offset of the last trim or deletion of a topic, or 0.
 	LastRemoval() int64
+	// IsPlain reports whether the store has only messages that stay until an age or a limit takes them.
+	IsPlain() bool
 	// Served returns the queue offsets of the messages that consumers need from the log and the kept files.
 	Served(q *consumequeue.Queue) kept.Span
 	// Unconsumed returns the slowest group of each queue, among those with at least some grip.

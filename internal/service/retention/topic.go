@@ -212,7 +212,11 @@ func (t *trimming) add(topic string, quota *quota, most int64) (err error) {
 		before, failure := t.store.Due(q, min(t.dropped[q], firstJob), rules.MaxAge, min(t.unread(q, service.PastAge).Offset, firstJob))
 		err = cmp.Or(err, failure)
 		if before > 0 {
-			t.trims = append(t.trims, catalog.Entry{Kind: catalog.Trim, Name: topic, QueueID: q.ID(), Before: before})
+			trim := catalog.Entry{Kind: catalog.Trim, Name: topic, QueueID: q.ID(), Before: before}
+			if !t.Rules().byTopic() {
+				trim.Value = catalog.ByMaxAge
+			}
+			t.trims = append(t.trims, trim)
 		}
 	}
 	return err

@@ -42,6 +42,9 @@ type Entry struct {
 	At      int64 // physical offset of the entry's record
 }
 
+// ByMaxAge is the Value of a trim that stands in for the deletion of an aged segment.
+const ByMaxAge = "age"
+
 const version = 1
 
 // entryOverhead is the most bytes that an entry needs besides its name and its value, in a record or in a file.

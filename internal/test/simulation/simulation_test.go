@@ -244,6 +244,9 @@ var passMeetings = map[uint64]string{
 	668: "the same, and the group has no offset in that queue",
 	907: "a queue has lost its files, and its kept records stay only for a service",
 	842: "many small kept files, whose blocks count for MaxDisk",
+
+	1772:  "MaxAge trims a uniform log, and the disk fills",
+	49127: "a uniform log has a half empty segment, and the disk fills",
 }
 
 // isOlder reports whether a seed was pinned before passOperations. It keeps its history.

@@ -140,3 +140,21 @@ func TestAFirstRecordFromNextYearDoesNotKeepAQuietStore(t *testing.T) {
 		require.Empty(t, q.arrived("Visits"))
 	})
 }
+
+func TestTheTrimsOfMaxAgeCauseNoKeptFile(t *testing.T) {
+	inQuiet(t, rocketstore.Retention{MaxAge: threeDays}, func(q quiet) {
+		parts := (*assembly.Store)(q.Store)
+		parts.Retention().Readers.Add("a copy", math.MaxInt64)
+		for range 14 {
+			require.NoError(t, q.tryPut())
+		}
+		pass(time.Minute)
+		q.passDays(4)
+		require.Empty(t, q.arrived("Busy"))
+		q.fill(2)
+		done, err := q.Expire(q.Context(), rocketstore.ExpireOptions{MaxBytes: 5 * depotSegment / 2})
+		require.NoError(t, err)
+		require.Positive(t, done.LogStart)
+		require.True(t, parts.Kept().List().IsEmpty())
+	})
+}
