@@ -51,7 +51,7 @@ func (w *world) watchPasses() {
 	w.disk.removing = func(start int64, b []byte) {
 		d := w.deletionNow()
 		w.later(func() {
-			w.offsite.pressed = w.offsite.pressed || d.forced || !w.unharmed()
+			w.offsite.pressed = w.offsite.pressed || d.forced || !w.unharmed() || w.refusesAtMaxBytes()
 			w.model.removed[start] = removedSegment{b, w.licenceFor(d)}
 		})
 	}
