@@ -45,7 +45,8 @@ type GroupStatus struct {
 	Rate   float64 // messages per second; 0 is no limit
 	Queues []GroupQueue
 	// Missed counts the messages that retention took before the group had finished them. It only grows, until the group or the topic
-	// is deleted. Messages that [Store.Trim] or compaction has removed do not count, and neither do dead letters.
+	// is deleted. Messages that [Store.Trim] or compaction has removed do not count. Dead letters count if MaxAge takes those of
+	// a work queue.
 	Missed int64
 }
 

@@ -52,7 +52,7 @@ type ExpireOptions struct {
 	MaxBytes int64
 	// Files limits the number of commit log segments to delete. Default: no limit.
 	Files int
-	// Force overrides KeepUnconsumed and RefuseWhenFull, and copies what is [Owed] at any price. What cannot be copied is lost:
+	// Force overrides what groups keep, also the unread jobs of work queues, and copies what is [Owed] at any price. What cannot be copied is lost:
 	// under Retention.NoKeptFiles, on a full disk, or an open transaction of 3.1.
 	Force bool
 	// DryRun only reports what would be deleted. It also works on a read-only store. It does not foresee the trims of
@@ -77,7 +77,7 @@ type Owed struct {
 	Delayed      int64 // they wait for a delay level, or in the timer
 	Transactions int64 // they are neither committed nor rolled back
 	IDs          int64 // of [Batch.IfNew], within [Options].DedupWindow
-	Jobs         int64 // of work queues and POP: in flight, waiting for another attempt, or dead under [Retention].RefuseWhenFull
+	Jobs         int64 // of work queues and POP: in flight, waiting for another attempt, or dead letters that no limit on size may take
 }
 
 // ExpiredFile is one deleted file.

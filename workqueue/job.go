@@ -60,7 +60,8 @@ func (j *Job) AckIn(b *rocketstore.Batch) { j.lease.AckIn(b) }
 // at once if that is not positive. After its last attempt it becomes a dead letter at once.
 func (j *Job) Retry(ctx context.Context, after time.Duration) error { return j.Fail(ctx, nil, after) }
 
-// Fail is Retry that keeps the text of cause as the job's LastError, also in its dead letter. The text is cut to 1,024 bytes.
+// Fail is Retry that keeps the text of cause as the job's LastError, also in its dead letter. The text is cut to 1,024 bytes,
+// or to 128 while a limit on size refuses puts.
 // Invalid UTF-8 becomes U+FFFD, and so do control characters other than tabs and line ends. A message that leaves no room for the
 // text in its copy loses it.
 func (j *Job) Fail(ctx context.Context, cause error, after time.Duration) error {

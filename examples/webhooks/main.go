@@ -56,7 +56,7 @@ func main() {
 func serve(ctx context.Context, dir string, listener net.Listener, receiver string) (err error) {
 	store, err := rocketstore.OpenContext(ctx, dir, &rocketstore.Options{
 		SegmentSize: 16 << 20, NoIndex: true, DedupWindow: 48 * time.Hour,
-		Retention: rocketstore.Retention{MaxAge: 14 * 24 * time.Hour, MaxDisk: 10 << 30, RefuseWhenFull: true},
+		Retention: rocketstore.Retention{MaxAge: 14 * 24 * time.Hour, MaxDisk: 10 << 30},
 	})
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ func main() {
 
 func run(ctx context.Context) (err error) {
 	store, err := rocketstore.Open("", &rocketstore.Options{
-		FS: memfs.New(), NoIndex: true, Retention: rocketstore.Retention{MaxDisk: 16 << 20, RefuseWhenFull: true},
+		FS: memfs.New(), NoIndex: true, Retention: rocketstore.Retention{MaxDisk: 16 << 20},
 	})
 	if err != nil {
 		return err

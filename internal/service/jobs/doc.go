@@ -31,7 +31,7 @@
 // records its jobs by marks instead. For the acknowledgements of ordered jobs, see acks.go.
 //
 // A job whose time is over moves to the group's retry topic as a copy. It comes again from its own record if its group is
-// ordered, if its process has died, or if the copy cannot be stored.
+// ordered or lets its jobs expire, if its process has died, or if the store is full.
 //
 // A reset, a redrive, a deletion and a move of retries change several groups in one batch; see joint.go. The retries of pull
 // consumers have groups too, which hold nothing but marks.

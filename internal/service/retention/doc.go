@@ -18,7 +18,7 @@
 //
 //   - RocketMQ cannot open a store with kept files. So where no rule asks for a segment, a copy must gain two segments over
 //     plain deletion. And until something is removed, retention looks no further than its rules do.
-//   - Under a limit on size, live bytes weigh only a third. The limit then takes as few of the oldest messages as it must.
+//   - Under a limit on size, live bytes weigh only a third, and less past the limit. It then takes as few of the oldest messages as it must.
 //   - Force copies at any price. It loses what is pending only if that cannot be copied.
 //
 // # A pass
@@ -58,7 +58,7 @@
 // A limit leaves the log some room: MaxDisk less the kept and the other files, and less the segment that is made ahead. Puts stop
 // half a segment before the end of that room, and passes start a segment earlier. So no put is refused while the pending records
 // and the files of live queues take at most a third of MaxDisk. The directory passes the limit by at most the file of one step,
-// and by the work that is never refused; see package write.
+// and by the work that is never refused; see package write. Jobs pay for that work in advance; see room.go.
 //
 // # Simpler designs that fail
 //

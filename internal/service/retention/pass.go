@@ -347,7 +347,7 @@ func (p *plan) noteOvertaken(run *expiry) func() {
 	}
 }
 
-// Overtaken returns the topic@group whose unconsumed messages a limit has last taken despite KeepUnconsumed, even in a dry run, or "".
+// Overtaken returns the topic@group whose unconsumed messages a limit or force has last taken despite its grip, even in a dry run, or "".
 func (r *Retainer) Overtaken() string { return *cmp.Or(r.overtaken.Load(), new("")) }
 
 // boundary returns the physical offset at which the log starts after the whole plan.

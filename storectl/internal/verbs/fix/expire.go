@@ -70,6 +70,9 @@ how many. The same holds for the ids of atomic batches that the store still reme
 If the store has kept files, such messages are copied there instead, unless its program has set
 NoKeptFiles. expire never writes the first kept file, because RocketMQ would then refuse to start.
 
+Only --force takes a job that a work queue has not finished, unless its group lets jobs expire.
+--max-bytes spares its dead letters too.
+
 If the store's program has set KeepUnconsumed, --older-than also stops at a message that a consumer
 group has yet to read. --force overrides that, and so does --max-bytes, as in the program.
 With RefuseWhenFull, only --force takes such a message or a dead letter.
@@ -127,7 +130,7 @@ func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.
 	}
 	done, err = s.Expire(ctx, o)
 	if consumer := (*assembly.Store)(s).Retention().Overtaken(); consumer != "" {
-		a.Remark("despite KeepUnconsumed, this deletion includes messages that " + consumer + " has not consumed")
+		a.Remark("this deletion includes messages that were kept for " + consumer + ", which has not consumed them")
 	}
 	report := s.Report()
 	closed := s.Close(context.WithoutCancel(ctx))
