@@ -227,3 +227,23 @@ func TestFastUpdatesWaitForCompactionAtMaxDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestABatchPaysForTheEndsOfSegmentsThatItLeavesEmpty(t *testing.T) {
+	for _, n := range []int{8, 40, 48, 56, 64} {
+		inDepot(t, limitedTo(2<<20, ""), func(d *depot) {
+			d.fill(32)
+			err := d.commit(func(b *rocketstore.Batch) {
+				for range n {
+					b.Put(&message.Message{Topic: "Import", Body: make([]byte, depotSegment/3+100)})
+				}
+			})
+			if n > 8 && err != nil {
+				require.ErrorIs(d, err, rocketstore.ErrDiskFull)
+				return
+			}
+			require.NoError(d, err)
+			time.Sleep(3 * time.Second)
+			require.Len(d, d.arrived("Import"), n)
+		})
+	}
+}
