@@ -210,7 +210,7 @@ func (s *Store) ConsumerGroups(topic string) []string {
 }
 
 // ForgetConsumerOffsets removes the offsets for which forget returns true, except the store's own. A group's offsets in its retry
-// topics go with those in their topic, so that they keep nothing from retention.
+// topics go with those in their topic, so that they keep nothing from retention. A closed work queue no longer protects its jobs.
 // The change is saved like one made by [Store.SetConsumerOffset]. forget may call the store. [ConsumerGroup.Delete] also ends
 // jobs and retries.
 func (s *Store) ForgetConsumerOffsets(forget func(topic, group string) bool) {
@@ -219,6 +219,10 @@ func (s *Store) ForgetConsumerOffsets(forget func(topic, group string) bool) {
 		k := pops.Key{Topic: topic, Name: group}
 		gone[k] = forget(topic, group)
 		return gone[k]
+	})
+	s.core().Jobs().ForgetClosed(func(k pops.Key) bool {
+		forgotten, isAsked := gone[k]
+		return forgotten || !isAsked && forget(k.Topic, k.Name)
 	})
 	s.core().Groups().Missed.Forget(func(k pops.Key) bool { return gone[k] })
 	keepsTopic, losesTopic := map[string]bool{}, map[string]bool{}

@@ -138,3 +138,18 @@ func TestAQueueOpensOnADiskThatItsRetriesHaveFilled(t *testing.T) {
 		})
 	}
 }
+
+func TestAForgottenGroupKeepsNoJob(t *testing.T) {
+	for _, rules := range []rocketstore.Retention{{}, {KeepUnconsumed: true}} {
+		bubble(t, func(r *rig) {
+			r.options.Retention = rules
+			r.start("a")
+			r.ok(r.queue.Close(r.ctx))
+			r.store.ForgetConsumerOffsets(func(_, name string) bool { return name == group })
+			r.ok(r.store.Close(r.ctx))
+			r.openStore()
+			r.expireAll()
+			require.Empty(r, r.bodies(topic))
+		})
+	}
+}

@@ -38,10 +38,7 @@ func TestDeleteTopicEndsItsJobs(t *testing.T) {
 				then(r)
 				require.Empty(r, r.drain())
 				time.Sleep(time.Second)
-				if name == "open" { // a new Open subscribes again
-					require.Empty(r, (*assembly.Store)(r.store).ConsumedTopics(group))
-				}
-				require.Empty(r, (*assembly.Store)(r.store).GroupOffsets(retryTopic, group))
+				require.Empty(r, (*assembly.Store)(r.store).ConsumedTopics(group))
 				require.Empty(r, r.bodies(retryTopic))
 				r.put(0, "new")
 				r.expireAll()

@@ -69,6 +69,8 @@ func (s jobsStore) Refusal() error { return s.CheckOpenForWriting() }
 
 func (s jobsStore) GripOf(k pops.Key) service.Grip { return s.gripOf(k) }
 
+func (s jobsStore) MindsGroups() bool { return s.retention.Rules().KeepUnconsumed || s.HasTopicRules() }
+
 func (s jobsStore) HasRules() bool {
 	return s.retention.Rules().Automatic() || s.retention.Rules().KeepUnconsumed
 }

@@ -141,15 +141,10 @@ func (e *Edit) addOffset(gq *board.Queue, offset int64) {
 // addFirstOffset gives a new group an offset with its first recorded job. After a crash it would otherwise count as forgotten, and
 // retention would take its retries.
 func (e *Edit) addFirstOffset() {
-	g, q := e.Group, e.Group.queue
-	if q == nil || len(e.jobs) == 0 {
-		return
-	}
-	gq := e.jobs[0].Queue
-	isNew := gq.Saved < 0 && !g.HasOffsets() || gq.Saved <= 0 && q.isLoose.Load() && g.storedOffset(gq) == gq.Saved
-	if isNew && gq.IsRead() && e.jobs[0].Physical >= 0 {
-		e.SetOffset(gq, pops.MarkPassed, 0)
-		e.Then(func() { q.isLoose.Store(false) })
+	if g := e.Group; g.queue != nil && len(e.jobs) > 0 {
+		if gq := e.jobs[0].Queue; gq.Saved < 0 && gq.IsRead() && e.jobs[0].Physical >= 0 && !g.HasOffsets() {
+			e.SetOffset(gq, pops.MarkPassed, 0)
+		}
 	}
 }
 

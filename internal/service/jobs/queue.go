@@ -40,7 +40,6 @@ type Queue struct {
 	order    atomic.Uint32 // an Order
 	attempts atomic.Int64  // the limit, if the group remembers it
 	returned bool          // from Open; guarded by the turn
-	isLoose  atomic.Bool   // a crash may lose the group's first offset
 
 	resets    sync.Map // pops.QueueKey to the offset that was set from outside
 	hasResets atomic.Bool

@@ -276,32 +276,17 @@ func (s *Service) SubscribeAll(ctx context.Context) error {
 		for _, q := range s.openQueues() {
 			q.subscribe()
 			if g := q.group.Load(); g != nil {
-				g.mu.Lock()
 				g.acceptFirstOffset()
-				g.mu.Unlock()
 			}
 		}
 		return nil
 	})
 }
 
-// rejoin protects the jobs that have arrived since the topic or the group of an open queue was deleted. The caller has the group
-// exclusively.
-func (q *Queue) rejoin(g *Group) {
-	if !q.isProtected() || g.Store.Progress().GroupOffsets(g.Topic, g.Name) != nil {
-		return
-	}
-	for in := range g.Store.Reader().Queues(g.Topic) {
-		if first, end := g.Store.Visible(in); first < end {
-			q.enrolLoosely()
-			g.acceptFirstOffset()
-			return
-		}
-	}
-}
-
-// acceptFirstOffset keeps a working group from taking the offset of its subscription for a reset. The caller has the group's lock.
+// acceptFirstOffset keeps a working group from taking the offset of its subscription for a reset.
 func (g *Group) acceptFirstOffset() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	for _, gq := range g.Queues {
 		if gq.Saved < 0 && g.storedOffset(gq) == 0 {
 			gq.Saved = 0
@@ -312,12 +297,8 @@ func (g *Group) acceptFirstOffset() {
 // subscribe only logs a failure: workers must be able to start on a full disk, or before their member leads.
 func (q *Queue) subscribe() {
 	s := q.Service
-	mayKeepAny := q.isProtected() || s.Store.GripOf(q.key) > service.NoGrip || s.Store.HasTopicRules()
-	if q.config.FromEnd || !mayKeepAny {
-		return
-	}
-	if !s.Store.HasRules() { // only a tool can delete, so the offset may wait for the next save
-		q.enrolLoosely()
+	isProtected := q.isProtected() && s.Store.HasRules() // its habit says so too, but may wait for a tick
+	if q.config.FromEnd || !isProtected && !s.Store.MindsGroups() {
 		return
 	}
 	secure := s.subscribe(q.key)
@@ -338,7 +319,6 @@ func (s *Service) PublishOffsets(ctx context.Context) {
 					if err := g.followResets(ctx); err != nil {
 						return err
 					}
-					q.rejoin(g)
 					return g.publish(ctx, g.ChangedQueues, false)
 				}))
 			}
@@ -355,20 +335,12 @@ func (s *Service) OpenKeys() (keys []pops.Key) {
 	return keys
 }
 
-// enrol gives a new group an offset, and reports whether it was new. A group exists while it has one.
-func (s *Service) enrol(k pops.Key) (isNew bool) {
-	isNew = len(s.Store.Progress().GroupOffsets(k.Topic, k.Name)) == 0
-	if isNew {
-		s.Store.Progress().SetOffset(k.Topic, k.Name, 0, 0)
-	}
-	return isNew
-}
-
-// enrolLoosely leaves the first offset to the next save, or to the first recorded job. The caller holds the turn.
-func (q *Queue) enrolLoosely() {
-	if s := q.Service; s.enrol(q.key) {
-		q.isLoose.Store(true)
-		s.offsets.markUnsaved()
+// ForgetClosed ends the protection of some work queues, unless they are open.
+func (s *Service) ForgetClosed(forget func(pops.Key) bool) {
+	for _, k := range s.Tables.WorkQueues() {
+		if s.QueueOf(k) == nil && forget(k) {
+			s.Tables.ForgetExpiry(k)
+		}
 	}
 }
 
@@ -386,7 +358,9 @@ func (s *shared) KeepsLetters(k pops.Key) bool {
 // subscribe makes a group known to a retention that keeps unconsumed messages, also after a kill or a change of leader.
 // The caller holds the turn, and calls secure after it.
 func (s *Service) subscribe(k pops.Key) (secure func() error) {
-	s.enrol(k)
+	if len(s.Store.Progress().GroupOffsets(k.Topic, k.Name)) == 0 {
+		s.Store.Progress().SetOffset(k.Topic, k.Name, 0, 0)
+	}
 	offsets := s.offsets.of(k)
 	if !s.offsets.isSaveCheap(len(offsets)) {
 		err := s.offsets.log(context.Background(), true, offsets...)

@@ -59,8 +59,8 @@ type Store interface {
 	ShareOffsets() error
 	// GripOf returns how firmly a group holds its messages.
 	GripOf(k pops.Key) service.Grip
-	// HasTopicRules reports whether a topic may drop what its groups have finished.
-	HasTopicRules() bool
+	// MindsGroups reports whether a rule depends on what each group has read.
+	MindsGroups() bool
 	// HasRules reports whether the program has set any rule of retention.
 	HasRules() bool
 	// Room returns the limits on size.

@@ -81,6 +81,9 @@ func (ts *Tables) ExpiryOf(k pops.Key) Expiry {
 	return Protected
 }
 
+// ForgetExpiry makes a work queue's group an ordinary one.
+func (ts *Tables) ForgetExpiry(k pops.Key) { ts.newHabits.Store(expiryOf(k), string(NoWorkQueue)) }
+
 // WorkQueues returns the groups that have chosen an [Expiry], in no order. A key may repeat.
 func (ts *Tables) WorkQueues() (keys []pops.Key) {
 	add := func(h habit) {
@@ -97,7 +100,7 @@ func (ts *Tables) WorkQueues() (keys []pops.Key) {
 			add(habit{name, attribute})
 		}
 	}
-	return keys
+	return slices.DeleteFunc(keys, func(k pops.Key) bool { return ts.ExpiryOf(k) == NoWorkQueue })
 }
 
 // ChooseOrder returns the order that a queue has asked for, or else that of its group. With an error, it returns the strictest one that it
@@ -256,9 +259,15 @@ func (ts *Tables) saveHabitsWith(edit GroupsEditor) error {
 	return nil
 }
 
-// setHabit also tells RocketMQ when a group begins or ceases to be ordered by queue.
+// setHabit removes a habit whose value is empty. It also tells RocketMQ when a group begins or ceases to be ordered by queue.
 func setHabit(t *config.SubscriptionGroups, h habit, value string) {
 	g, known := t.Table.Get(h.group)
+	if value == "" {
+		if known {
+			g.Attributes.Delete(h.attribute)
+		}
+		return
+	}
 	if !known {
 		name := strings.Clone(h.group)
 		g = config.NewGroup(name)
