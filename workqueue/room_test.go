@@ -145,6 +145,28 @@ func TestAFullStoreDrainsWithinItsBoundHoweverOftenTheJobsFail(t *testing.T) {
 	}
 }
 
+func TestPutsFailDuringAnOutageAlthoughItsRetriesMakeGarbage(t *testing.T) {
+	s := newFullStore(t, 4<<20)
+	q := s.open("workers", workqueue.Options{MaxAttempts: math.MaxInt})
+	s.fill(4000, 0)
+	ctx, stop := context.WithCancel(t.Context())
+	var attempts atomic.Int64
+	ended := make(chan error)
+	go func() {
+		ended <- q.Run(ctx, &workqueue.RunOptions{Backoff: func(int) time.Duration { return time.Millisecond }}, func(context.Context, *workqueue.Job) error {
+			attempts.Add(1)
+			return errors.New("down")
+		})
+	}()
+	for attempts.Load() < 5000 {
+		s.fill(4000, 0)
+		time.Sleep(time.Millisecond)
+	}
+	require.ErrorContains(t, s.Store.Err(), "Jobs@workers")
+	stop()
+	require.NoError(t, <-ended)
+}
+
 func TestFollowUpsAreAcceptedInAFullStore(t *testing.T) {
 	for _, inBatch := range []bool{false, true} {
 		s := newFullStore(t, 8<<20)

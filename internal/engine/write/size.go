@@ -57,6 +57,7 @@ type Limits struct {
 
 	Full   error     // for what is refused
 	Stuck  bool      // deletion cannot make room, so a write past Stop fails at once
+	Short  bool      // deletion frees something, such as the garbage of retries, but too little for a put
 	Until  time.Time // later, such a write first lets retention look again
 	Rested time.Time // the same after [SizeWatch.Doubt]
 	Number int64     // what [SizeWatch.BeginLook] has returned before retention found this out
@@ -104,7 +105,7 @@ func (w *SizeWatch) Set(l Limits) {
 func (w *SizeWatch) Err() error {
 	l := w.limits.Load()
 	switch {
-	case !l.Stuck || w.level(l) <= l.Stop:
+	case !l.Stuck && !l.Short, w.level(l) <= l.Stop:
 		return nil
 	case w.refusesFollowUps.Load():
 		return fmt.Errorf("%w; the puts of handlers are refused too, because they add more than their jobs free", l.Full)
@@ -115,7 +116,7 @@ func (w *SizeWatch) Err() error {
 // IsHeldBy reports whether puts are refused until a group, as topic@group, has consumed more.
 func (w *SizeWatch) IsHeldBy(consumer string) bool {
 	l := w.limits.Load()
-	return l.Stuck && slices.Contains(l.HeldBy, consumer)
+	return slices.Contains(l.HeldBy, consumer)
 }
 
 // Doubt says that some work has ended. If that has kept the oldest segment, the next put need not be refused.
@@ -213,6 +214,14 @@ type request struct {
 // mayOverrun reports whether the write goes on like a delivery, because what it replaces may be just what fills the store.
 func (r request) mayOverrun(l *setLimits) bool { return r.replaces && l.Stuck && len(l.HeldBy) == 0 }
 
+// goesFurther reports whether the write may go on up to Limits.FollowUps.
+func (r request) goesFurther() bool { return r.finishes || r.replaces }
+
+// isHopeless reports whether no deletion will make room for the write.
+func (r request) isHopeless(l *setLimits) bool {
+	return l.Stuck && !r.mayOverrun(l) || l.Short && !r.goesFurther()
+}
+
 // verdict is what the limits say about a write.
 type verdict int
 
@@ -234,7 +243,7 @@ func (w *SizeWatch) tryClaim(l *setLimits, r request) verdict {
 	if r.mayOverrun(l) {
 		room = l.Overrun - level
 	}
-	if r.finishes {
+	if r.goesFurther() {
 		room = max(room, l.FollowUps-level-size)
 	}
 	if others <= room && level+others <= l.Look {
@@ -268,7 +277,7 @@ func (w *SizeWatch) claim(ctx context.Context, r request) error {
 		case v == tooLong && !r.finishes && w.finisherOf(ctx) != nil:
 			r.finishes = true
 			continue
-		case v == tooLong && l.Stuck && !r.mayOverrun(l) && waiting.believes(w, l, r):
+		case v == tooLong && r.isHopeless(l) && waiting.believes(w, l, r):
 			return l.Full
 		case v == tooLong && !mayWait:
 			return &change.RoomError{Size: size, Replaces: r.replaces}
@@ -311,7 +320,7 @@ func (r *roomWait) believes(w *SizeWatch, l *setLimits, of request) bool {
 	if !r.began.IsZero() {
 		return l.Number > r.look
 	}
-	if of.finishes { // earlier jobs have just ended
+	if of.goesFurther() { // earlier jobs have just ended
 		return false
 	}
 	if w.doubted.Load() >= l.Number {

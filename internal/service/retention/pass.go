@@ -34,6 +34,7 @@ func (p *plan) deletion(run *expiry, before int64) service.Deletion {
 
 // pass plans one pass and carries it out, unless the run is dry.
 func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
+	over := r.overMark() - r.Size.Wanted.Load()
 	d := run.demand()
 	if !run.dry && (d.age > 0 || d.excess > 0) {
 		r.store.PublishOffsets(ctx)
@@ -50,6 +51,9 @@ func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 	if run.dry {
 		defer p.noteOvertaken(run)()
 		return p.preview(run)
+	}
+	if d.excess > 0 && !run.asked {
+		p.noteShortage(run, wanted, over)
 	}
 	fence := max(p.cutoff, s.aged, s.young)
 	insists := r.isFull() || run.asked

@@ -146,6 +146,7 @@ type Retainer struct {
 	topics  topics
 
 	jobCosts atomic.Pointer[map[string]int64] // see write.Limits.JobCost; never nil
+	isShort  atomic.Bool                      // see plan.noteShortage
 
 	overtaken  atomic.Pointer[string]
 	unfinished atomic.Bool // the last run has met a file in use

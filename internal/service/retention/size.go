@@ -86,10 +86,16 @@ func (r *Retainer) addStop(l *write.Limits, end int64, works bool, since look) {
 		l.Wake = min(l.Wake, mark)
 	}
 	l.Stuck = !works && end+r.Size.Wanted.Load() > l.Stop // else the first put past it waits for one more try
-	if !l.Stuck {
+	if end <= start+r.mark() {
+		r.isShort.Store(false)
+	}
+	l.Short = r.isShort.Load() && end > l.Stop
+	if !l.Stuck && !l.Short {
 		return
 	}
-	l.Overrun = max(l.Stop, end+l.Slack)
+	if l.Stuck {
+		l.Overrun = max(l.Stop, end+l.Slack)
+	}
 	took := time.Since(since.began)
 	l.Full, l.Number = r.Explain(l.Full), since.number
 	l.Until = time.Now().Add(min(max(shortestRefusal, restFactor*took), time.Second))
@@ -99,11 +105,23 @@ func (r *Retainer) addStop(l *write.Limits, end int64, works bool, since look) {
 	}
 }
 
+// noteShortage lets puts fail at once if a plan leaves no room for them. Retries always make some garbage, so the passes would
+// otherwise seem to get on, and a put would wait until the outage ends. over is the excess before the plan, without waiting writes.
+func (p *plan) noteShortage(run *expiry, wanted, over int64) {
+	isShort := len(*p.jobCosts.Load()) > 0 && over-p.frees > p.step()
+	wasShort := p.isShort.Swap(isShort)
+	if isShort && !wasShort {
+		p.explain(run, wanted, nil)
+		p.recordBlocked(run, nil)
+		p.ArmSizeWatch(true)
+	}
+}
+
 // addCeiling adds the limits for jobs. If deletion cannot keep the log below the ceiling, the open jobs go on in small steps.
 func (r *Retainer) addCeiling(l *write.Limits, end int64) {
 	start, _ := r.files.Log.Bounds()
 	l.JobCost = *r.jobCosts.Load()
-	l.FollowUps = max(l.Stop+l.Slack, start+r.lengthAt(ofFollowUps)) // a small limit still has two segments
+	l.FollowUps = max(l.Stop+l.Slack, start+r.lengthAt(ofFollowUps))                    // a small limit still has two segments
 	l.Ceiling = max(l.FollowUps, start+r.lengthAt(ofCeiling)-r.files.Log.SegmentSize()) // a pass writes before it deletes
 	l.Crowded = l.Ceiling
 	if l.Stuck && end > l.Ceiling {

@@ -105,7 +105,7 @@ func (s *service) fillIdleQueue(ctx context.Context) error {
 
 func (s *service) produce(ctx context.Context, first int) error {
 	for number := first; ; number++ {
-		m := jobOf(plainJob, number, 100+rand.IntN(6000))
+		m := jobOf(plainJob, number, 100+rand.IntN(8000))
 		if key := keyOf(number); key > 0 {
 			if err := m.SetOrderKey(strconv.Itoa(key)); err != nil {
 				return err

@@ -187,12 +187,16 @@ func TestAStoreFullOfDeadLettersCanRedriveThem(t *testing.T) {
 			}
 			require.Greater(d, letters*jobSize, limit/2)
 			require.EqualValues(d, letters, d.status("Jobs", "g").DeadLetters)
-			n, _ := d.ConsumerGroup("g").Redrive(d.Context(), "Jobs") // its own jobs may fill the store before the last letter
-			require.Greater(d, n, int64(letters/2))
-			finished := d.finishAll(receive, letters, d.ack)
-			_, err := d.ConsumerGroup("g").Redrive(d.Context(), "Jobs")
-			require.NoError(d, err)
-			require.Equal(d, letters, finished+d.finishAll(receive, letters, d.ack))
+			for left := letters; left > 0; {
+				n, err := d.ConsumerGroup("g").Redrive(d.Context(), "Jobs")
+				if err != nil { // its jobs are larger than the letters, and may fill the store before the last one
+					require.ErrorIs(d, err, rocketstore.ErrDiskFull)
+					require.Greater(d, n, int64(letters/4))
+				}
+				require.EqualValues(d, n, d.finishAll(receive, letters, d.ack))
+				require.Positive(d, n)
+				left -= int(n)
+			}
 			require.NoError(d, d.tryPut())
 		})
 	})

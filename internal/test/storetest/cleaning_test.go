@@ -95,12 +95,14 @@ func TestAStoreFullOfTimersRests(t *testing.T) {
 	const limit = 2 << 20
 	for _, size := range []int{1000, 66_000} { // the second leaves half of each segment empty
 		inDepot(t, limitedTo(limit, ""), func(d *depot) {
-			err := d.putTimer(size, 1000*time.Hour)
-			for err == nil {
-				err = d.putTimer(size, 1000*time.Hour)
+			for range 3 { // a later look at the files may find some room
+				err := d.putTimer(size, 1000*time.Hour)
+				for err == nil {
+					err = d.putTimer(size, 1000*time.Hour)
+				}
+				require.ErrorIs(d, err, rocketstore.ErrDiskFull)
+				time.Sleep(5 * time.Second)
 			}
-			require.ErrorIs(d, err, rocketstore.ErrDiskFull)
-			time.Sleep(5 * time.Second)
 			end := d.end()
 			time.Sleep(2 * time.Minute)
 			require.Equal(d, end, d.end())

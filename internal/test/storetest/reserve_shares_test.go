@@ -223,12 +223,13 @@ func TestMaxDiskRollsAgainSoonWhilePutsAreRefused(t *testing.T) {
 }
 
 func TestACompactedTopicCanBeTrimmedWhenItsCopiesFindNoRoom(t *testing.T) {
-	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Retention.MaxAge = 4<<20, time.Second }, func(d *depot) {
+	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize = 4 << 20 }, func(d *depot) {
 		require.NoError(d, d.SetCompacted("T"))
 		for i := range 100 { // more than the reserve
 			d.put(msg("T", 0, strings.Repeat("x", 40_000), "tag", strconv.Itoa(i)))
 		}
 		d.fillDisk()
+		require.NoError(d, d.SetRetention(d.Context(), rocketstore.Retention{MaxAge: time.Second}))
 		time.Sleep(5 * time.Second)
 		require.Zero(d, d.start())
 		require.ErrorContains(d, d.Err(), "compacted queue T/0")
