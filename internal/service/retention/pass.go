@@ -163,11 +163,13 @@ func (p *plan) lostWith(f mappedfile.SegmentInfo, all bool) service.Counts {
 }
 
 // stepFrom returns how many segments the next step takes, after some have gone. A full disk gets all the room that needs no copy first.
+// There, a step that copies also takes what needs no further block, because the list and the file may take more than one segment frees.
 func (p *plan) stepFrom(run *expiry, done int) (n int, _ error) {
 	weight := int64(0)
 	for i, f := range p.goes[done:] {
 		live := p.weights[done+i]
-		isFull := weight+live > p.files.Log.SegmentSize() || p.isFull() && weight+live > 0
+		needsBlock := live > 0 && (weight == 0 || weight+live > mappedfile.PageSize)
+		isFull := weight+live > p.files.Log.SegmentSize() || p.isFull() && needsBlock
 		d := p.deletion(run, p.endOf(f))
 		leavesForce := d.Urgency != service.Forced && p.deletion(run, f.Start).Urgency == service.Forced
 		if n > 0 && (isFull || leavesForce) || !run.mayDelete(n+1) {
