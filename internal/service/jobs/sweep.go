@@ -73,8 +73,11 @@ func (u *upkeep) isSweepWorthIt(unrevived, added int64) bool {
 
 // compact writes the valid marks again, so that the next reading of the log can skip all earlier ones.
 func (u *upkeep) compact(ctx context.Context, t *groupTable) error {
-	journal := pops.Journal(u.Source())
-	if journal.To-journal.From < maxJournal+2*u.restated || u.awaitsRemedy() { // a pops.MarkLost must wait for its remedy
+	journal, most := pops.Journal(u.Source()), int64(maxJournal)
+	if u.Store.Room().IsTight() {
+		most = tightJournal
+	}
+	if journal.To-journal.From < most+2*u.restated || u.awaitsRemedy() { // a pops.MarkLost must wait for its remedy
 		return nil
 	}
 	u.restated = 0

@@ -18,6 +18,8 @@ const (
 	sweepEvery = 2 * time.Second
 	// maxJournal is the number of records with marks at which the valid marks are written again.
 	maxJournal = 4096
+	// tightJournal is that number while puts are refused. Retention keeps the journal, so it could fill a small limit for ever.
+	tightJournal = 16
 	// offsetsPerBatch is how many offsets can be saved to their file for the cost of one batch.
 	offsetsPerBatch = 256
 )

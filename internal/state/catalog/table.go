@@ -136,7 +136,7 @@ func (t *Table) RemovalOf(r *commitlog.Record) (Entry, bool) {
 	if string(topic) == names.ScheduleTopic || string(topic) == names.TimerTopic {
 		timer, _ := timerindex.Parse(r)
 		topic = timer.Topic
-		if timer.Origin >= 0 && string(r.Topic) == names.TimerTopic {
+		if timer.Origin >= 0 && !timer.Recall && string(r.Topic) == names.TimerTopic {
 			origin = timer.Origin
 		}
 	}
