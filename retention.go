@@ -14,6 +14,9 @@ import (
 // The zero value deletes only what [Store.Trim] and [Store.DeleteTopic] have removed, and finished copies of jobs and timers.
 // A RocketMQ broker keeps 72 hours by default. The rules work in the background. [Store.Expire] deletes on request.
 //
+// No rule but force takes a job that a group of package workqueue has not finished, unless that group lets its jobs expire.
+// At a limit on size, puts fail instead. The directory may then take 1.5 times the limit, while the jobs are retried.
+//
 // Retention deletes whole segments, oldest first, but never the one that is being written. It first copies what must stay into
 // kept files: the messages that no rule takes, and anything [Owed], such as a delayed message that still waits. Those keep their
 // ids, queue offsets and keys. So the directory takes at most about twice the live bytes and six segments.
@@ -42,7 +45,7 @@ type Retention struct {
 	// MaxBytes, MaxDisk and the ratios still delete it, unless RefuseWhenFull is set. [GroupStatus].Missed counts those messages.
 	// Opening for writing records the value in the store, and storectl obeys it.
 	KeepUnconsumed bool
-	// RefuseWhenFull gives back pressure. MaxBytes, MaxDisk and DiskRatio then keep a message until every group with an offset in
+	// RefuseWhenFull protects all groups like work queues. MaxBytes, MaxDisk and DiskRatio then keep a message until every group with an offset in
 	// its topic has finished it. At MaxBytes or MaxDisk, puts fail with [ErrDiskFull] instead, and [Store.Err] names the groups.
 	// A [Batch] that finishes a message of such a group is still stored. Only ForceRatio and ExpireOptions.Force override it.
 	// Dead letters stay too, until they are redriven, cancelled or older than MaxAge.
