@@ -41,6 +41,15 @@ func deletesWithin(d time.Duration) func(*peer) bool {
 	}
 }
 
+// trimsWithin lets a group finish all messages, and reports whether some go.
+func trimsWithin(d time.Duration) func(*peer) bool {
+	return func(p *peer) bool {
+		p.w.broker.Store().SetConsumerOffset("T", "CG", 0, 3)
+		p.w.skip(d)
+		return len(p.w.bodiesAfter(0, "T")) < 3
+	}
+}
+
 func emptyPullTakes(d time.Duration) func(*peer) bool {
 	return func(p *peer) bool {
 		began := time.Now() // of the bubble
@@ -76,6 +85,9 @@ func sendingEffects() map[string]effect {
 		"fileReservedTime":                  {"3", "", deletesWithin(4 * time.Hour)},
 		"deleteWhen":                        {"02;07", "fileReservedTime=1 deleteWhen=04", deletesWithin(2 * time.Hour)},
 		"diskMaxUsedSpaceRatio":             {"40", "fileReservedTime=1 deleteWhen=04", deletesWithin(2 * time.Hour)},
+		"topicReservedTime":                 {"T:1", "", trimsWithin(2 * time.Hour)},
+		"topicMaxBytes":                     {"T:200", "", trimsWithin(0)},
+		"topicDropFinished":                 {"T:true", "", trimsWithin(0)},
 
 		"maxDelayTimeMills": {"172800000", "", func(p *peer) bool { return p.w.broker.GRPCDelay() == 48*time.Hour }},
 		"traceOn":           {"false", "", func(p *peer) bool { return p.send(sendOf("T", "x")).Fields.Get("TRACE_ON") == "false" }},

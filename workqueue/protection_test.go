@@ -58,6 +58,18 @@ func TestNoRuleTakesAnUnfinishedJob(t *testing.T) {
 	}
 }
 
+func TestAnUnreadJobDoesNotKeepOtherTopicsOfAQuietStorePastTheirAge(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.Retention.MaxAge = time.Hour
+		r.start("a")
+		r.send(&message.Message{Topic: "Log"})
+		r.jump(3 * time.Hour)
+		time.Sleep(time.Minute)
+		require.Empty(r, r.bodies("Log"))
+		require.Equal(r, []string{"a"}, r.drain())
+	})
+}
+
 func TestJobsThatMayExpireGoWithTheirRetriesAndThoseBehindThem(t *testing.T) {
 	for name, rules := range takingRules {
 		t.Run(name, func(t *testing.T) {

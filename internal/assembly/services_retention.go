@@ -126,7 +126,9 @@ func (s *Store) gripOf(k pops.Key) service.Grip {
 	switch rules, choice := s.retention.Rules(), s.jobs.Tables.ExpiryOf(k); {
 	case choice == listing.MayExpire:
 		return service.NoGrip
-	case choice == listing.Protected, rules.RefuseWhenFull:
+	case choice == listing.Protected:
+		return service.AsJobs
+	case rules.RefuseWhenFull:
 		return service.PastLimits
 	case rules.KeepUnconsumed:
 		return service.PastAge

@@ -8,4 +8,5 @@ const (
 	NoGrip     Grip = iota // the rules take them, as in RocketMQ and Kafka
 	PastAge                // no age takes them
 	PastLimits             // no limit on size does either, so puts fail instead
+	AsJobs                 // the same, and they are copied like anything pending, so that other topics age on time
 )

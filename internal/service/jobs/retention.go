@@ -352,7 +352,7 @@ func (s *shared) MayExpire(k pops.Key) bool { return s.Tables.ExpiryOf(k) == lis
 
 // KeepsLetters reports whether a limit on size must spare the dead letters of a group.
 func (s *shared) KeepsLetters(k pops.Key) bool {
-	return s.Store.GripOf(k) == service.PastLimits || s.MayExpire(k)
+	return s.Store.GripOf(k) >= service.PastLimits || s.MayExpire(k)
 }
 
 // subscribe makes a group known to a retention that keeps unconsumed messages, also after a kill or a change of leader.

@@ -46,6 +46,7 @@ type served struct {
 	ownAge bool            // the age of segments does not apply
 	unread removals.Unread // the first that a group keeps past an age, or math.MaxInt64
 	firm   removals.Unread // the same for a limit on size
+	job    removals.Unread // the same for work queues alone
 }
 
 // newSurvey returns nil if a demand leaves nothing to look for.
@@ -79,8 +80,9 @@ func (r *Retainer) newSurvey(d demand, seeksDead bool) (*survey, error) {
 // findServed lists the queues that have messages for consumers.
 func (s *survey) findServed() error {
 	unread, pastAge, pastLimits := s.store.Unconsumed(service.NoGrip), s.keptBy(service.PastAge), s.keptBy(service.PastLimits)
+	asJobs := s.keptBy(service.AsJobs)
 	for q := range s.files.Queues.All() {
-		in := served{Span: s.store.Served(q), queue: q, unread: pastAge(q), firm: pastLimits(q)}
+		in := served{Span: s.store.Served(q), queue: q, unread: pastAge(q), firm: pastLimits(q), job: asJobs(q)}
 		u, isRead := unread[q]
 		if isRead && strings.HasPrefix(q.Topic(), names.RetryPrefix) { // a retry is dead once its group has read it
 			in.From = max(in.From, u.Offset)
@@ -182,13 +184,15 @@ type liveSet struct {
 	queues map[names.Queue]kept.Live
 	byName map[names.Queue]*consumequeue.Queue
 	// unreadAt is the physical offset of the oldest message that only a group keeps, and unreadBy its topic@group.
-	unreadAt int64
-	unreadBy string
+	unreadAt  int64
+	awaitedAt int64 // the same without jobs; from there on, a segment goes only if a copy gains much
+	unreadBy  string
 }
 
 // liveBefore returns at least what is live before the physical offset end, if a limit takes what lies before cutoff.
 func (s *survey) liveBefore(end, cutoff int64) (*liveSet, error) {
 	set := &liveSet{queues: map[names.Queue]kept.Live{}, byName: map[names.Queue]*consumequeue.Queue{}, unreadAt: math.MaxInt64}
+	set.awaitedAt = math.MaxInt64
 	for i := range s.served {
 		in := &s.served[i]
 		if takesAll := end <= max(cutoff, s.aged); takesAll && !in.ownAge && in.unread.Offset >= in.To {
@@ -239,6 +243,9 @@ func (s *survey) firstLive(in *served, cutoff int64, set *liveSet) (int64, error
 		_, u, _ := s.engine.Reader.NextUnit(in.queue, unread, in.To) // after a failure it may be the oldest
 		if u.PhysicalOffset < set.unreadAt {
 			set.unreadAt, set.unreadBy = u.PhysicalOffset, in.queue.Topic()+"@"+keeper.Group
+		}
+		if keeper.Offset < in.job.Offset {
+			set.awaitedAt = min(set.awaitedAt, u.PhysicalOffset)
 		}
 	}
 	return from, cmp.Or(err1, err2)

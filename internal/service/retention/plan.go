@@ -151,7 +151,7 @@ func (p *plan) score(bytes, live int64) int64 {
 // chooseBoundary shortens goes.
 func (p *plan) chooseBoundary() {
 	segment, agreed := p.files.Log.SegmentSize(), p.store.Agreed()
-	due := min(max(p.cutoff, p.aged), p.unreadAt)
+	due := min(max(p.cutoff, p.aged), p.awaitedAt)
 	var best, bestDue int      // numbers of segments
 	var sum, most, ofDue int64 // sums of scores
 	for i, f := range p.goes {

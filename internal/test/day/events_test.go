@@ -139,8 +139,8 @@ func pause(d *day) {
 }
 
 // afterOutage lets the program handle five messages, and puts ten more while it is off. lose deletes those. The program must then
-// get the later ones, although it stops at each error.
-func (d *day) afterOutage(lose func(*process) *process) {
+// get the later ones, although it stops at each error. With keepsJobs, a worker must get all.
+func (d *day) afterOutage(keepsJobs bool, lose func(*process) *process) {
 	s := d.start(settings{})
 	s.do("put 5")
 	d.expect(span(0, 5))
@@ -151,19 +151,23 @@ func (d *day) afterOutage(lose func(*process) *process) {
 	s.do("put 5")
 	s.stop()
 
+	later := span(15, 20)
+	if keepsJobs && d.program.kind == worker {
+		later = span(5, 20)
+	}
 	d.allow(gap)
 	s = d.start(settings{})
-	d.expect(span(0, 5), span(15, 20))
+	d.expect(span(0, 5), later)
 	s.stop()
 	d.start(settings{})
-	d.expect(span(0, 5), span(15, 20))
+	d.expect(span(0, 5), later)
 	if d.program.kind&(cursor|plain) != 0 {
 		require.Len(d, d.errors(), 1, "the reader is told once")
 	}
 }
 
 func outlastRetention(d *day) {
-	d.afterOutage(func(s *process) *process {
+	d.afterOutage(true, func(s *process) *process {
 		s.do("fill")
 		s.stop()
 		d.ahead += 2 * maxAge
@@ -175,7 +179,7 @@ func outlastRetention(d *day) {
 }
 
 func trimDuringOutage(d *day) {
-	d.afterOutage(func(s *process) *process {
+	d.afterOutage(false, func(s *process) *process {
 		s.do("trim 15")
 		return s
 	})
