@@ -132,9 +132,10 @@ func TestAFullStoreDrainsWithinItsBoundHoweverOftenTheJobsFail(t *testing.T) {
 				require.GreaterOrEqual(t, accepted*1024, c.limit/2)
 			}
 			var finished atomic.Int64
+			failures := longtest.Size(2, 4)
 			failure := errors.New(strings.Repeat("x", c.text))
 			s.work(q, func() bool { return finished.Load() == accepted }, func(_ context.Context, j *workqueue.Job) error {
-				if j.Attempt <= 4 {
+				if j.Attempt <= failures {
 					return failure
 				}
 				finished.Add(1)
