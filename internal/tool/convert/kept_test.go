@@ -498,7 +498,7 @@ func TestMarksAboutMessagesThatALimitHasTakenAreNoDifference(t *testing.T) {
 		k.put("Jobs", "cancelled")
 		require.NoError(t, q.Cancel(t.Context(), workqueue.ID{Offset: 2}))
 		k.fill()
-		_, err := k.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+		_, err := k.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: true})
 		require.NoError(t, err)
 		k.close()
 		k.both(func(k *keeper) { k.put("Jobs", "new") }, func(k *keeper) {
@@ -541,7 +541,7 @@ func TestABacklogThatIsKeptAloneKeepsItsOrder(t *testing.T) {
 		o := workqueue.Options{Ordered: true}
 		expire := func() {
 			k.fill()
-			_, err := k.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+			_, err := k.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: true})
 			require.NoError(t, err)
 		}
 		blocker := k.take(k.queue("workers", o), "blocks")
@@ -587,7 +587,7 @@ func TestADeadLetterThatIsKeptOnlyAsAJobOfAnotherGroupStaysDead(t *testing.T) {
 	withKeeper(t, rocketstore.Options{Dialect: "5.3"}, func(t *testing.T, k *keeper) {
 		const letters = names.DeadLetterPrefix + "workers"
 		k.close()
-		k.opts.Retention.TopicAge = func(string) time.Duration { return time.Hour }
+		k.opts.Retention.MaxAge = time.Hour
 		k.open()
 		q := k.queue("workers", workqueue.Options{})
 		for _, body := range []string{"held", "done"} {
@@ -597,6 +597,7 @@ func TestADeadLetterThatIsKeptOnlyAsAJobOfAnotherGroupStaysDead(t *testing.T) {
 		require.NoError(t, err)
 		k.receive(operators, "held")
 		require.NoError(t, k.receive(operators, "done").Ack(t.Context()))
+		time.Sleep(5 * time.Second) // the offset of the operators passes their open job
 		k.wait(3 * time.Hour)
 		k.pass()
 		require.Empty(t, k.served(letters))
