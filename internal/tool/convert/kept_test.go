@@ -587,7 +587,8 @@ func TestADeadLetterThatIsKeptOnlyAsAJobOfAnotherGroupStaysDead(t *testing.T) {
 	withKeeper(t, rocketstore.Options{Dialect: "5.3"}, func(t *testing.T, k *keeper) {
 		const letters = names.DeadLetterPrefix + "workers"
 		k.close()
-		k.opts.Retention.MaxAge = time.Hour
+		k.opts.Retention.TopicAge = func(string) time.Duration { return time.Hour }
+		k.opts.Retention.MaxAge = 2 * time.Hour // no other rule takes a dead letter
 		k.open()
 		q := k.queue("workers", workqueue.Options{})
 		for _, body := range []string{"held", "done"} {
@@ -597,7 +598,6 @@ func TestADeadLetterThatIsKeptOnlyAsAJobOfAnotherGroupStaysDead(t *testing.T) {
 		require.NoError(t, err)
 		k.receive(operators, "held")
 		require.NoError(t, k.receive(operators, "done").Ack(t.Context()))
-		time.Sleep(5 * time.Second) // the offset of the operators passes their open job
 		k.wait(3 * time.Hour)
 		k.pass()
 		require.Empty(t, k.served(letters))
