@@ -80,6 +80,10 @@ func (w *world) setCompacted() {
 		if keyless && err != nil && strings.Contains(err.Error(), "want a key") {
 			return false
 		}
+		isKept := slices.ContainsFunc(w.model.keptRecords(), func(r *record) bool { return string(r.Topic) == keyedTopic })
+		if isKept && w.group != nil && err != nil && strings.Contains(err.Error(), "a broker group does not compact") {
+			return false
+		}
 		if table := w.ownTable(); table != nil && (err == nil || errors.Is(err, compactor.ErrTableOwned)) {
 			t, _ := state.ListTopic(table, keyedTopic, int32(len(keyedQueues)))
 			t.Attributes.Set(compactlog.PolicyAttribute, compactlog.PolicyCompaction)

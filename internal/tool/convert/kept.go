@@ -179,9 +179,13 @@ func (c *conversion) addKept(ctx context.Context, log *logWriter, add func(*mess
 }
 
 // copyOf returns the message of a record, for another place. The copy ends no transaction, and is in no light queue.
+// A timer or a half message keeps the names of those that its delivery will reach.
 func copyOf(r *commitlog.Record) *message.Message {
 	m := r.Message()
 	m.SysFlag, m.PreparedTransactionOffset = m.SysFlag.WithTransaction(0), 0
-	m.Properties = m.Properties.Delete(message.PropertyMultiDispatch).Delete(message.PropertyCRC32)
+	m.Properties = m.Properties.Delete(message.PropertyCRC32)
+	if !isAddedAgain(m.Topic) || m.Property(message.PropertyMultiQueueOffset) != "" {
+		m.Properties = m.Properties.Delete(message.PropertyMultiDispatch)
+	}
 	return m
 }
