@@ -114,6 +114,27 @@ func TestAtALimitPutsFailAndEveryAcceptedJobComes(t *testing.T) {
 	}
 }
 
+func TestAReaderOfTheDirectorySeesTheAgeOfAKeptJob(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.QueueSegmentSize = 40 // so the job's unit goes with its file
+		r.start()
+		before := r.moment()
+		r.put(0, "a")
+		after := r.moment()
+		r.ok(r.expect("a", 1).Retry(r.ctx, time.Hour))
+		r.put(0, "b", "c", "d")
+		r.drain()
+		time.Sleep(5 * time.Second)
+		r.expireAll()
+		r.ok(r.store.Close(r.ctx))
+		r.options.ReadOnly = true
+		r.openStore()
+		status, err := r.group().Status(r.ctx, topic)
+		r.ok(err)
+		require.WithinRange(r, status.Oldest, before, after)
+	})
+}
+
 func TestOnlyMaxAgeTakesADeadLetter(t *testing.T) {
 	for name, want := range map[string]int64{"MaxBytes": 1, "MaxDisk": 1, "MaxAge": 0} {
 		t.Run(name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -130,7 +131,7 @@ func (r *runner) isStopping() bool {
 
 // complain logs trouble that Run outlasts, at most once a minute. Trouble that stays the same is logged once an hour, because a
 // member of a broker group may follow for months.
-func (r *runner) complain(text string, err error) {
+func (r *runner) complain(level slog.Level, text string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	pause := time.Minute
@@ -139,7 +140,7 @@ func (r *runner) complain(text string, err error) {
 	}
 	if time.Since(r.complainedAt) >= pause {
 		r.complaint, r.complainedAt = err.Error(), time.Now()
-		r.queue.logger.Warn(text, "err", err)
+		r.queue.logger.Log(context.Background(), level, text, "err", err)
 	}
 }
 

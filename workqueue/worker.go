@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -55,7 +56,7 @@ func (w *worker) work() {
 			w.stopFor(err)
 			return
 		default:
-			w.complain("a work queue hands out no jobs now; its workers keep asking", err)
+			w.complain(slog.LevelWarn, "a work queue hands out no jobs now; its workers keep asking", err)
 			sleep(w.taking, troublePause)
 		}
 	}
@@ -185,7 +186,7 @@ func (w *worker) settle(job *Job, attempt int, result error) {
 	case w.handling.Err() != nil:
 		err = job.Release(w.handling)
 	case lackedRoom:
-		w.complain("a handler's put has found no room, so its job comes again without using an attempt", result)
+		w.complain(slog.LevelError, "a handler's put has found no room, so its job comes again; raise the limit if jobs add more than they free", result)
 		err = job.Postpone(w.handling, roomPause)
 	default:
 		err = job.Fail(w.handling, result, min(w.Backoff(attempt), maxDuration))
@@ -203,6 +204,6 @@ func (w *worker) checkAnswer(job *Job, err error) {
 	}
 	job.lease.Leave()
 	if !errors.Is(err, ErrExpired) { // which means that the handler has settled the job, or was interrupted
-		w.complain("the result of a job is not stored, so the job may come again", err)
+		w.complain(slog.LevelWarn, "the result of a job is not stored, so the job may come again", err)
 	}
 }

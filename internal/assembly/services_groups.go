@@ -29,7 +29,15 @@ func (s groupsStore) Span(k names.Queue) backlog.Span {
 func (s groupsStore) StoreTime(_ context.Context, k names.Queue, from int64) int64 {
 	const mostFillers = 800
 	q := s.queues.Lookup(k.Topic, k.ID)
-	_, end := s.Stored(q)
+	first, end := s.Stored(q)
+	if from < first { // a kept job
+		u, _ := s.reader.Unit(q, from) // an empty unit fails the read
+		r, v, err := s.reader.ReadUnit(q, from, &u)
+		defer v.Release()
+		if err == nil {
+			return r.StoreTimestamp
+		}
+	}
 	for at, tries := from, 0; at < end && tries < mostFillers; tries++ {
 		e, found, err := s.CopyNext(q, at, end, &ReadAhead{})
 		if found || err != nil {

@@ -29,7 +29,7 @@ func (r *Retainer) recordBlocked(run *expiry, err error) {
 	switch {
 	case run.Kept != (service.Counts{}), len(groups) > 0, errors.Is(err, syscall.ENOSPC):
 		r.blocked.Store(&obstacle{Counts: run.Kept, groups: groups, err: err})
-	case len(run.Files) > 0:
+	case len(run.Files) > 0 && !r.passesStop(): // a run that ends at FilesPerRound has not looked for an obstacle
 		r.blocked.Store(nil)
 	}
 }

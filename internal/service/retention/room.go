@@ -182,6 +182,6 @@ func (r *Retainer) errLimit() error {
 	if r.bytesRoom() < r.diskRoom() {
 		return fmt.Errorf("puts are refused, because %w, Retention.MaxBytes of %d bytes%s", change.ErrLimit, r.Rules().MaxBytes, forJobs)
 	}
-	return fmt.Errorf("puts are refused, because %w, Retention.MaxDisk of %d bytes, of which %d are outside the log%s",
+	return fmt.Errorf("puts are refused, because %w, Retention.MaxDisk of %d bytes, of which %d are in kept files and outside the log%s",
 		change.ErrLimit, r.Rules().MaxDisk, r.others(), forJobs)
 }
