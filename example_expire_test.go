@@ -64,7 +64,7 @@ func ExampleTopicRules() {
 		log.Fatal(err)
 	}
 	ctx := context.Background()
-	defer store.Close(ctx)
+	defer func() { _ = store.Close(ctx) }()
 
 	for range 100 {
 		if _, err := store.Put(ctx, &message.Message{Topic: "Tenant7", Body: make([]byte, 900)}); err != nil {

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -86,7 +86,7 @@ func (s *fullStore) work(q *workqueue.Queue, done func() bool, handler func(cont
 	}
 	stop()
 	require.NoError(s.T, <-ended)
-	require.True(s.T, done(), "the queue has stalled: %v", s.Store.Err())
+	require.True(s.T, done(), "the queue has stalled: %v", s.Err())
 	s.Logf("the directory has taken %.2f times the limit", float64(s.peak)/float64(s.limit))
 	require.LessOrEqual(s.T, s.peak, s.limit*3/2)
 }
@@ -127,7 +127,7 @@ func TestAFullStoreDrainsWithinItsBoundHoweverOftenTheJobsFail(t *testing.T) {
 			}
 			q := s.open("workers", o)
 			accepted += s.fill(c.size, c.keys)
-			require.ErrorContains(t, s.Store.Err(), "Jobs@workers")
+			require.ErrorContains(t, s.Err(), "Jobs@workers")
 			if c.size == 1024 {
 				require.GreaterOrEqual(t, accepted*1024, c.limit/2)
 			}
@@ -163,7 +163,7 @@ func TestPutsFailDuringAnOutageAlthoughItsRetriesMakeGarbage(t *testing.T) {
 		s.fill(4000, 0)
 		time.Sleep(time.Millisecond)
 	}
-	require.ErrorContains(t, s.Store.Err(), "Jobs@workers")
+	require.ErrorContains(t, s.Err(), "Jobs@workers")
 	stop()
 	require.NoError(t, <-ended)
 }
@@ -208,7 +208,6 @@ func TestAJobWhoseFollowUpIsRefusedUsesNoAttempt(t *testing.T) {
 	status, err := s.ConsumerGroup("workers").Status(t.Context(), "Jobs")
 	require.NoError(t, err)
 	require.Zero(t, status.DeadLetters)
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		assert.Regexp(c, "Jobs@workers.*the puts of handlers are refused too", s.Store.Err())
-	}, time.Minute, time.Millisecond)
+	cause := regexp.MustCompile("Jobs@workers.*the puts of handlers are refused too")
+	require.Eventually(t, func() bool { return cause.MatchString(fmt.Sprint(s.Err())) }, time.Minute, time.Millisecond)
 }

@@ -17,22 +17,22 @@ import (
 // of its error. With a limit of 100:
 //
 //	the files                       at most 100, or puts fail
-//	the same, and what jobs owe     at most 133, or puts fail
+//	the same, and what jobs owe     at most 138, or puts fail
 //	the puts of handlers            may add 15 to both, because their jobs become garbage
 //	the files, while workers work   at most 138, or the workers wait for a pass; see write.SizeWatch.AwaitCeiling
 //
 // The rest up to 150 is for the kept file that a pass writes before it deletes. For example, a million jobs of 100 bytes take 210 MB
-// and owe 1,000. So they need a limit of 910 MB, and the directory has 210 unless they fail.
+// and owe 1,100. So they need a limit of 950 MB, and the directory has 210 unless they fail.
 //
 // A group that begins on a backlog has not paid. Once its check points take the files to 105, it finishes those jobs before it
 // reads on.
 
 // jobCost is the bytes of a check point with a short error, with its unit, its key and its place in RocketMQ's timer log.
-const jobCost = 1000
+const jobCost = 1100
 
 // These are percentages of a limit; see the table above.
 const (
-	ofJobs      = 33
+	ofJobs      = 38
 	ofPressure  = 105 // from here on, passes free garbage at a higher price
 	ofFollowUps = 115
 	ofCeiling   = 138

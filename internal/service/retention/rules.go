@@ -21,7 +21,7 @@ type Rules struct {
 }
 
 // RetentionDetails is the root package's type of that name. Two aliases of equal structs are one type, so Rules converts to Retention.
-type RetentionDetails = struct {
+type RetentionDetails = struct { //nolint:revive // the embedded field must have the name of the public one
 	MaxBytes      int64
 	TopicAge      func(topic string) time.Duration
 	Hours         []int

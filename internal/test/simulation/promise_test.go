@@ -117,7 +117,7 @@ func (w *world) isNearLimit(what string, refusal error) bool {
 	if errors.Is(refusal, change.ErrNeverFits) && w.refusesAtMaxBytes() {
 		return bytes > segment
 	}
-	bytes += max(0, w.owedBytes()-rules.MaxDisk/100*33)
+	bytes += max(0, w.owedBytes()-rules.MaxDisk/100*38)
 	if what == "Batch.Commit" || what == "AckIn" {
 		queues += 3 // for its head, its trailer and its values
 	}
@@ -165,7 +165,7 @@ func (w *world) refusesAtMaxBytes() bool {
 func (w *world) hasLimit() bool { return w.opts.Retention.MaxDisk > 0 || w.refusesAtMaxBytes() }
 
 // jobCost is the bytes that the put of a job pays in advance, for each protected group.
-const jobCost = 1000
+const jobCost = 1100
 
 // owedBytes returns what the jobs after the groups' offsets and those of the last write may have paid.
 func (w *world) owedBytes() (n int64) {

@@ -178,8 +178,10 @@ func TestALimitTakesDeadBytesFirstAndThenTheOldestMessages(t *testing.T) {
 }
 
 func TestALogWithOneAgeNeverHasAKeptFile(t *testing.T) {
-	rules := rocketstore.Retention{MaxAge: 5 * time.Minute, Hours: rocketstore.EveryHour(), MaxBytes: 12 * depotSegment}
-	rules.OnDelete = func(names []string) { require.NotContains(t, names[0], "kept") }
+	rules := rocketstore.Retention{
+		MaxAge: 5 * time.Minute, MaxBytes: 12 * depotSegment,
+		OnDelete: func(names []string) { require.NotContains(t, names[0], "kept") },
+	}
 	inDepot(t, func(o *rocketstore.Options) { o.Retention = rules }, func(d *depot) {
 		for round := range 40 {
 			for at := range int64(200) { // mostly heads and trailers, which are dead at once

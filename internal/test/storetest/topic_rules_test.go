@@ -215,7 +215,7 @@ func TestAPutBelowTheLimitOfItsTopicAllocatesNothing(t *testing.T) {
 func TestDropFinishedWaitsForEveryGroupAndSparesATopicWithoutOne(t *testing.T) {
 	drops := rocketstore.TopicRules{DropFinished: true}
 	inDepot(t, withTopicRules(rocketstore.Retention{}, map[string]rocketstore.TopicRules{"T": drops, "Unread": drops}), func(d *depot) {
-		for _, body := range strings.Fields("a b c d") {
+		for body := range strings.FieldsSeq("a b c d") {
 			d.put(&message.Message{Topic: "T", Body: []byte(body)})
 			d.put(&message.Message{Topic: "Unread", Body: []byte(body)})
 		}
