@@ -156,9 +156,9 @@ func TestRetentionComesToRestWhenJobsAndTimersExceedMaxBytes(t *testing.T) {
 			r.send(timed)
 		}
 		r.ok(r.store.SetRetention(r.ctx, rocketstore.Retention{MaxBytes: 4 * segment}))
-		time.Sleep(2 * time.Minute)
+		time.Sleep(11 * time.Second)
 		_, before := r.store.Bounds()
-		time.Sleep(time.Minute)
+		time.Sleep(11 * time.Second)
 		_, after := r.store.Bounds()
 		require.Equal(r, before, after)
 		r.jump(time.Hour)

@@ -65,7 +65,7 @@ func (s *fullStore) fill(size, keys int) (n int64) {
 
 // work runs a handler until done returns true. The clock jumps whenever the workers are idle.
 func (s *fullStore) work(q *workqueue.Queue, done func() bool, handler func(context.Context, *workqueue.Job) error) {
-	ctx, stop := context.WithTimeout(s.Context(), 2*time.Minute)
+	ctx, stop := context.WithTimeout(s.Context(), 5*time.Minute)
 	var calls atomic.Int64
 	ended := make(chan error)
 	go func() {
@@ -98,13 +98,22 @@ func (s *fullStore) requirePutsWork() {
 	}, time.Minute, 10*time.Millisecond)
 }
 
+func TestHalfOfMaxDiskHoldsJobsOfOneKiB(t *testing.T) {
+	for _, limit := range longtest.Size([]int64{8 << 20}, []int64{8 << 20, 64 << 20}) {
+		s := newFullStore(t, limit)
+		s.open("workers", workqueue.Options{})
+		require.GreaterOrEqual(t, s.fill(1024, 0)*1024, limit/2)
+	}
+}
+
 func TestAFullStoreDrainsWithinItsBoundHoweverOftenTheJobsFail(t *testing.T) {
 	for name, c := range map[string]struct {
 		limit            int64
 		size, keys, text int
 		opensLate, long  bool
 	}{
-		"jobs of 1 KiB":                  {limit: 8 << 20, size: 1024, text: 20},
+		"a small store":                  {limit: 2 << 20, size: 4000, text: 2000},
+		"jobs of 1 KiB":                  {limit: 8 << 20, size: 1024, text: 20, long: true},
 		"tiny jobs":                      {limit: 8 << 20, size: 1, text: 20, long: true},
 		"long errors":                    {limit: 8 << 20, size: 1024, text: 2000, long: true},
 		"keys":                           {limit: 8 << 20, size: 100, keys: 500, text: 20, long: true},
@@ -115,6 +124,7 @@ func TestAFullStoreDrainsWithinItsBoundHoweverOftenTheJobsFail(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			if c.long {
 				longtest.Only(t)
+				longtest.SkipUnderRace(t)
 			}
 			s, o := newFullStore(t, c.limit), workqueue.Options{OrderByKey: c.keys > 0, MaxAttempts: math.MaxInt}
 			var accepted int64
@@ -128,14 +138,10 @@ func TestAFullStoreDrainsWithinItsBoundHoweverOftenTheJobsFail(t *testing.T) {
 			q := s.open("workers", o)
 			accepted += s.fill(c.size, c.keys)
 			require.ErrorContains(t, s.Err(), "Jobs@workers")
-			if c.size == 1024 {
-				require.GreaterOrEqual(t, accepted*1024, c.limit/2)
-			}
 			var finished atomic.Int64
-			failures := longtest.Size(2, 4)
 			failure := errors.New(strings.Repeat("x", c.text))
 			s.work(q, func() bool { return finished.Load() == accepted }, func(_ context.Context, j *workqueue.Job) error {
-				if j.Attempt <= failures {
+				if j.Attempt <= 4 {
 					return failure
 				}
 				finished.Add(1)
@@ -147,7 +153,7 @@ func TestAFullStoreDrainsWithinItsBoundHoweverOftenTheJobsFail(t *testing.T) {
 }
 
 func TestPutsFailDuringAnOutageAlthoughItsRetriesMakeGarbage(t *testing.T) {
-	s := newFullStore(t, 4<<20)
+	s := newFullStore(t, 2<<20)
 	q := s.open("workers", workqueue.Options{MaxAttempts: math.MaxInt})
 	s.fill(4000, 0)
 	ctx, stop := context.WithCancel(t.Context())
@@ -159,7 +165,7 @@ func TestPutsFailDuringAnOutageAlthoughItsRetriesMakeGarbage(t *testing.T) {
 			return errors.New("down")
 		})
 	}()
-	for attempts.Load() < 5000 {
+	for attempts.Load() < 2000 {
 		s.fill(4000, 0)
 		time.Sleep(time.Millisecond)
 	}

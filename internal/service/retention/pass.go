@@ -34,6 +34,7 @@ func (p *plan) deletion(run *expiry, before int64) service.Deletion {
 
 // pass plans one pass and carries it out, unless the run is dry.
 func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
+	look := r.Size.BeginLook()
 	over := r.overMark() - r.Size.Wanted.Load()
 	d := run.demand()
 	if !run.dry && (d.age > 0 || d.excess > 0) {
@@ -53,7 +54,7 @@ func (r *Retainer) pass(ctx context.Context, run *expiry) (err error) {
 		return p.preview(run)
 	}
 	if d.excess > 0 && !run.asked {
-		p.noteShortage(run, wanted, over)
+		p.noteShortage(run, wanted, over, look)
 	}
 	fence := max(p.cutoff, s.aged, s.young)
 	insists := r.isFull() || run.asked

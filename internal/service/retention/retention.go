@@ -146,7 +146,7 @@ type Retainer struct {
 	topics  topics
 
 	jobCosts atomic.Pointer[map[string]int64] // see write.Limits.JobCost; never nil
-	isShort  atomic.Bool                      // see plan.noteShortage
+	shortAt  atomic.Int64                     // the look of the last plan if that has left no room for puts, or 0
 
 	overtaken  atomic.Pointer[string]
 	unfinished atomic.Bool // the last run has met a file in use

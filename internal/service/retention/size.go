@@ -87,9 +87,10 @@ func (r *Retainer) addStop(l *write.Limits, end int64, works bool, since look) {
 	}
 	l.Stuck = !works && end+r.Size.Wanted.Load() > l.Stop // else the first put past it waits for one more try
 	if end <= start+r.mark() {
-		r.isShort.Store(false)
+		r.shortAt.Store(0)
 	}
-	l.Short = r.isShort.Load() && end > l.Stop
+	shortAt := r.shortAt.Load()
+	l.Short = shortAt > 0 && end > l.Stop
 	if !l.Stuck && !l.Short {
 		return
 	}
@@ -98,6 +99,9 @@ func (r *Retainer) addStop(l *write.Limits, end int64, works bool, since look) {
 	}
 	took := time.Since(since.began)
 	l.Full, l.Number = r.Explain(l.Full), since.number
+	if !l.Stuck { // jobs may have ended since that plan
+		l.Number = shortAt
+	}
 	l.Until = time.Now().Add(min(max(shortestRefusal, restFactor*took), time.Second))
 	l.Rested = time.Now().Add(min(took, time.Second))
 	if blocked := r.blocked.Load(); blocked != nil {
@@ -106,11 +110,14 @@ func (r *Retainer) addStop(l *write.Limits, end int64, works bool, since look) {
 }
 
 // noteShortage lets puts fail at once if a plan leaves no room for them. Retries always make some garbage, so the passes would
-// otherwise seem to get on, and a put would wait until the outage ends. over is the excess before the plan, without waiting writes.
-func (p *plan) noteShortage(run *expiry, wanted, over int64) {
-	isShort := len(*p.jobCosts.Load()) > 0 && over-p.frees > p.step()
-	wasShort := p.isShort.Swap(isShort)
-	if isShort && !wasShort {
+// otherwise seem to get on, and a put would wait until the outage ends. over is the excess before the plan, without waiting writes,
+// and look the number of a look that began then.
+func (p *plan) noteShortage(run *expiry, wanted, over, look int64) {
+	if len(*p.jobCosts.Load()) == 0 || over-p.frees <= p.step() {
+		p.shortAt.Store(0)
+		return
+	}
+	if wasShort := p.shortAt.Swap(look) > 0; !wasShort {
 		p.explain(run, wanted, nil)
 		p.recordBlocked(run, nil)
 		p.ArmSizeWatch(true)
