@@ -3,6 +3,7 @@ package write
 import (
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -44,9 +45,15 @@ func (w *SizeWatch) Review() { w.wake() }
 func (w *SizeWatch) MayRefuse() bool { return w.limits.Load().hasStop() }
 
 // IsTight reports whether the store has no room for puts. A job then writes as little as it can.
-func (w *SizeWatch) IsTight() bool {
+func (w *SizeWatch) IsTight() bool { return w.Left() < 0 }
+
+// Left returns the bytes that puts may still add, which may be negative.
+func (w *SizeWatch) Left() int64 {
 	l := w.limits.Load()
-	return l.hasStop() && w.level(l) > l.Stop
+	if !l.hasStop() {
+		return math.MaxInt64
+	}
+	return l.Stop - w.level(l)
 }
 
 // AwaitCeiling precedes the handing out of jobs, whose attempts would otherwise outrun the deletion of the earlier ones. It reports

@@ -261,8 +261,11 @@ func (g *Group) chooseCopies() { g.SparesCopies = g.Store.Room().IsTight() || g.
 // expire lets the jobs whose time is over come again, as many as fit into one edit.
 func (g *Group) expire(ctx context.Context, now int64) error {
 	g.chooseCopies()
-	e := g.NewEdit()
+	e, room := g.NewEdit(), g.Store.Room().Left()
 	for j := g.FirstDue(now); j != nil && !e.full(); j = g.FirstDue(now) {
+		if int64(e.bytes) > room { // one edit may be much of a small limit
+			g.SparesCopies = true
+		}
 		switch {
 		case j.State == board.Cancelled:
 			g.Finish(j)
