@@ -401,6 +401,7 @@ var earlyMeetings = map[uint64]string{
 	4262:      "the marks of a work queue fill a small limit, beside a kept timer",
 	276:       "convert meets a kept half message with light queues",
 	339:       "a member is asked to compact a topic that has kept messages",
+	486:       "MaxBytes refuses puts for a work queue, which starts a round of compaction",
 	307170762: "copies that find no room, and trims of other topics that use up their share of the reserve",
 	308490052: "a cut of the only timer while the clock shows 1970",
 	308492360: "a broken batch, and a group that later passes the gap of a cut",

@@ -196,6 +196,9 @@ func (w *world) settle() {
 
 // observe checks the records that have appeared. No time passes meanwhile.
 func (w *world) observe() {
+	if w.usesKeys && w.refusesAtMaxBytes() {
+		w.model.keyed.rounds = true // lack of room starts them
+	}
 	w.catchUp()
 	if w.store != nil {
 		start, end := w.store.Bounds()
