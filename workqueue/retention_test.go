@@ -158,7 +158,7 @@ func TestRetentionComesToRestWhenJobsAndTimersExceedMaxBytes(t *testing.T) {
 		r.ok(r.store.SetRetention(r.ctx, rocketstore.Retention{MaxBytes: 4 * segment}))
 		time.Sleep(11 * time.Second)
 		_, before := r.store.Bounds()
-		time.Sleep(11 * time.Second)
+		time.Sleep(time.Minute)
 		_, after := r.store.Bounds()
 		require.Equal(r, before, after)
 		r.jump(time.Hour)
