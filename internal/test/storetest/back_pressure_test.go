@@ -196,6 +196,7 @@ func TestAStoreFullOfDeadLettersCanRedriveThem(t *testing.T) {
 				require.EqualValues(d, n, d.finishAll(receive, letters, d.ack))
 				require.Positive(d, n)
 				left -= int(n)
+				require.NoError(d, d.Sync()) // until then, the last acknowledgements may be only in memory
 			}
 			require.NoError(d, d.tryPut())
 		})
