@@ -60,8 +60,10 @@ type Options struct {
 	NoIndex bool
 	// MaxMessageSize limits new messages, in bytes. Default: the dialect's.
 	MaxMessageSize int32
-	// RecordCRC ends each new record with a checksum of all its bytes, and makes reads check it. Otherwise only the body
-	// has a checksum. A store that has used it keeps it without this option. Java: enabledAppendPropCRC.
+	// NoSeal writes the very bytes that RocketMQ writes. Only the body of a new record then has a checksum; see [commitlog.Seal].
+	NoSeal bool
+	// RecordCRC gives each new record RocketMQ's checksum of all its bytes instead of a seal, for brokers that require it. Clients
+	// see it as a property. A store that has used it keeps it without this option. Java: enabledAppendPropCRC.
 	RecordCRC bool
 	// StoreHost is the broker's address, part of each record. Default 127.0.0.1:10911.
 	StoreHost message.Host
@@ -142,7 +144,7 @@ func (o *Options) internal() *assembly.Options {
 		FS: o.FS, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs, TieredDir: o.TieredDir, LockWait: o.LockWait,
 		Dialect: o.Dialect, Transactions: assembly.Engine(o.Transactions), SegmentSize: o.SegmentSize, QueueSegmentSize: o.QueueSegmentSize,
 		StateSegmentSize: o.StateSegmentSize, RedoSegmentSize: o.RedoSegmentSize, IndexSlots: o.IndexSlots, IndexEntries: o.IndexEntries,
-		NoIndex: o.NoIndex, RecordCRC: o.RecordCRC, MaxMessageSize: o.MaxMessageSize, StoreHost: o.StoreHost, DelayLevels: o.DelayLevels,
+		NoIndex: o.NoIndex, NoSeal: o.NoSeal, RecordCRC: o.RecordCRC, MaxMessageSize: o.MaxMessageSize, StoreHost: o.StoreHost, DelayLevels: o.DelayLevels,
 		Sync: o.Sync, Write: o.Write, SyncTimeout: o.SyncTimeout, FlushEvery: o.FlushEvery, CheckpointEvery: o.CheckpointEvery,
 		Sparse: o.Sparse, MaxMapped: o.MaxMapped, DedupWindow: o.DedupWindow, Checks: o.Checks.options(), Tables: o.Tables,
 		ConsumerOffsetsFile: o.ConsumerOffsetsFile, Retention: retention.Rules(o.Retention), Backup: o.Backup,

@@ -233,6 +233,7 @@ func storeSettings() []setting {
 		properties.Time("flushIntervalCommitLog", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.FlushEvery }),
 		properties.Time("syncFlushTimeout", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.SyncTimeout }),
 		properties.Live(properties.Number("maxMessageSize", 1, maxInt32, func(o *Options) *int32 { return &o.Store.MaxMessageSize })),
+		properties.Bool("noSeal", false, func(o *Options) *bool { return &o.Store.NoSeal }),
 		properties.Bool("enabledAppendPropCRC", false, func(o *Options) *bool { return &o.Store.RecordCRC }),
 		properties.Bool("forceVerifyPropCRC", false, func(o *Options) *bool { return &o.verifyCRC }),
 		properties.Text("messageDelayLevel", func(o *Options) *string { return &o.Store.DelayLevels }),

@@ -39,12 +39,13 @@ func PropertyCRC(record []byte) (stored, computed uint32, ok bool) {
 }
 
 // CheckPropertyCRC makes reads that check the body's CRC also check the CRC property of a record that has one. Call it
-// before the log is in use. It is not the default, because programs that do not know the property copy it into other records.
+// before the log is in use. It is not the default, because it costs a second pass over each body.
 func (l *Log) CheckPropertyCRC() { l.propertyCRC = true }
 
-// checkPropertyCRC returns an error that matches ErrCRC if a record has a CRC property that does not match.
-func checkPropertyCRC(record []byte) error {
-	if stored, computed, ok := PropertyCRC(record); ok && stored != computed {
+// VerifyPropertyCRC returns an error that matches [ErrCRC] if a whole record has a CRC property that shows damage. The digits of
+// its original show none, in a copy that RocketMQ has made.
+func VerifyPropertyCRC(record []byte) error {
+	if stored, computed, ok := PropertyCRC(record); ok && stored != computed && !isStale(record, stored, computed) {
 		return propertyCRCError{stored, computed}
 	}
 	return nil
@@ -61,7 +62,7 @@ func (propertyCRCError) Is(target error) bool { return target == ErrCRC }
 // endsProperties reports whether one of the record's properties starts at position at.
 func endsProperties(record []byte, at int) bool {
 	r, err := Decode(record)
-	if err != nil || int(r.Size) != len(record) {
+	if err != nil || int(r.Size) != len(record) || r.Seal != Unsealed {
 		return false
 	}
 	start := len(record) - len(r.Properties)
@@ -105,6 +106,7 @@ func ReservePropertyCRC(b []byte, from int) ([]byte, error) {
 	if _, _, ok := PropertyCRC(b[from:]); ok { // a record that is stored again already has one
 		return append(b[:len(b)-PropertyCRCSize], reservedCRC...), nil
 	}
+	b = b[:len(b)-r.SealBytes()] // the property replaces it
 	properties, lengthAt := len(r.Properties), len(b)-len(r.Properties)-2
 	if properties > 0 && b[len(b)-1] != 0x02 {
 		b = append(b, 0x02)
@@ -120,18 +122,24 @@ func ReservePropertyCRC(b []byte, from int) ([]byte, error) {
 	return b, nil
 }
 
-// Protect calls [ReservePropertyCRC] if the record at b[from:] needs that property. Call it on each record before [Log.Append].
-// Without the property, recovery could take zero bytes in the properties for a torn write. A copy of a record that has the
-// property needs new digits.
+// Protect gives the record at b[from:] a checksum of all its bytes. Call it on each record before [Log.Append]. That checksum is
+// a [Seal], except in the copy of a record that has the CRC property.
+//
+// Without one, recovery could take zero bytes in the properties for a torn write. If such properties have no room, the error matches
+// [ErrMessageIllegal].
 func Protect(b []byte, from int) ([]byte, error) {
 	r, err := Decode(b[from:])
 	if err != nil {
 		return b, err
 	}
-	if _, _, had := PropertyCRC(b[from:]); !had && bytes.IndexByte(r.Properties, 0) < 0 {
+	_, _, hadCRC := PropertyCRC(b[from:])
+	switch {
+	case hadCRC, sealSize(r.Properties) == 0 && bytes.IndexByte(r.Properties, 0) >= 0:
+		return ReservePropertyCRC(b, from)
+	case r.SealBytes() > 0:
 		return b, nil
 	}
-	return ReservePropertyCRC(b, from)
+	return ReserveSeal(b, from), nil
 }
 
 // fillPropertyCRC fills in the digits that were reserved at the end of a whole record.

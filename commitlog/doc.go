@@ -24,7 +24,9 @@
 //	76        8       PreparedTransactionOffset
 //	84        4 + n   body length and Body
 //	88 + n    1 / 2   topic length (version 2: two bytes) and Topic
-//	          2 + p   properties length and Properties
+//	          2 + p   properties length, Properties, and the seal if there is one
+//
+// The [Seal] is a checksum of all that the body's CRC leaves out. [Record.Check] tests both.
 //
 // # Use
 //

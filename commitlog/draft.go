@@ -12,7 +12,7 @@ import (
 type draft struct {
 	m           *message.Message
 	born, store *message.Host
-	size        int
+	size, seal  int // bytes of the record, and how many of them are for its seal
 	magic, crc  uint32
 	sysFlag     message.SysFlag
 
@@ -46,16 +46,30 @@ func (d *draft) put(b []byte) {
 	be.PutUint32(rest[0:], uint32(m.ReconsumeTimes))
 	be.PutUint64(rest[4:], uint64(m.PreparedTransactionOffset))
 	be.PutUint32(rest[12:], uint32(len(m.Body)))
-	at += 16 + copy(b[at+16:], m.Body)
+	p := parts{body: at + 16}
+	p.bodyEnd = p.body + copy(b[p.body:], m.Body)
+	at = p.bodyEnd
 	if d.magic == MagicV2 {
 		b[at] = byte(len(m.Topic) >> 8)
 		at++
 	}
 	b[at] = byte(len(m.Topic))
 	at += 1 + copy(b[at+1:], m.Topic)
-	be.PutUint16(b[at:at+2], uint16(len(m.Properties)))
-	copy(b[at+2:], m.Properties)
+	be.PutUint16(b[at:at+2], uint16(len(m.Properties)+d.seal))
+	p.properties = at + 2
+	copy(b[p.properties:], m.Properties)
+	if d.seal > 0 {
+		putLead(b[:d.size], d.seal)
+		p.putSeal(b[:d.size], 0)
+	}
 	be.PutUint64(h[:], uint64(d.size)<<32|uint64(d.magic))
+}
+
+// addSeal makes room for a seal, unless the record would then have more than limit bytes.
+func (d *draft) addSeal(limit int64) {
+	if size := sealSize(d.m.Properties); int64(d.size+size) <= limit {
+		d.size, d.seal = d.size+size, size
+	}
 }
 
 // putHost writes a host at the start of b and returns its length.

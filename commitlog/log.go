@@ -205,8 +205,8 @@ func (l *Log) startAt(offset int64) error {
 // Append writes the records in run, encoded by [AppendMessage], to one segment: all of them or none. Under [SyncGroup]
 // with wait set, it returns once they are durable.
 //
-// Append modifies run. It fills in physical offsets, store times, a born time that [AppendMessageAt] left open, and a CRC reserved by
-// [ReservePropertyCRC]. It also assigns queue offsets, unless seq is nil.
+// Append modifies run. It fills in physical offsets, store times, a born time that [AppendMessageAt] left open, and a checksum reserved by
+// [Protect], [ReserveSeal] or [ReservePropertyCRC]. It also assigns queue offsets, unless seq is nil.
 //
 // A [LimitError] means that run is too large for a segment. On a full disk the error matches syscall.ENOSPC, nothing is
 // written, and a later append may succeed. After [ErrSyncTimeout], the records are stored; see [Log.Wait]. After a
@@ -365,6 +365,7 @@ func stamp(run []byte, offset, storeTime, queueOffset int64) int {
 		}
 		size := int(binary.BigEndian.Uint32(r))
 		fillPropertyCRC(r[:size])
+		fillSeal(r[:size])
 		at += size
 	}
 	return n

@@ -64,6 +64,8 @@ type Options struct {
 	Sparse bool
 	// NoAhead disables creating the next segment in the background.
 	NoAhead bool
+	// NoSeal makes [Log.Put] write no [Seal].
+	NoSeal bool
 	// Now is the store's clock, milliseconds since 1970 UTC. Default: the system's.
 	Now func() int64
 	// Budget limits mapped segments; it may be shared with other structures. Default: no limit.

@@ -16,6 +16,9 @@ func (l *Log) Put(ctx context.Context, m *message.Message, d *dialect.Dialect, h
 		*res = Result{}
 		return err
 	}
+	if !l.opts.NoSeal {
+		r.addSeal(l.opts.SegmentSize - BlankSize)
+	}
 	var err error
 	l.appendMu.Lock()
 	if wait && l.opts.Sync == SyncGroup {
@@ -43,8 +46,11 @@ func (l *Log) put(d *draft, seq Sequence) error {
 	if seq != nil {
 		d.queueOffset = seq.NextOffset()
 	}
-	if !l.queue.AppendInPlace(d.size, d.put) {
+	if endsLikeSeal := d.seal == 0 && endsWithBareItem(d.m.Properties); endsLikeSeal || !l.queue.AppendInPlace(d.size, d.put) {
 		l.scratch = d.appendTo(l.scratch[:0])
+		if endsLikeSeal {
+			fillSeal(l.scratch)
+		}
 		if _, err := l.queue.Append(l.scratch); err != nil {
 			return err
 		}

@@ -41,9 +41,9 @@ type Trust int
 
 // The trust levels.
 const (
-	// TrustNothing checks the lengths, the physical offset and the body's CRC.
+	// TrustNothing checks the lengths, the physical offset, the seal and the body's CRC.
 	TrustNothing Trust = iota
-	// TrustBodies skips the CRC, so a damaged body is served.
+	// TrustBodies skips the body's CRC, so a damaged body is served.
 	TrustBodies
 	// TrustAll checks nothing, like the Java store. Only PhysicalOffset and Size are set, from the [Place].
 	TrustAll
@@ -182,10 +182,10 @@ func (l *Log) decode(v mappedfile.View, offset int64) (r Record, err error) {
 	return r, nil
 }
 
-// verify decodes the record at the start of b into r and checks that it belongs at offset. If check is set, it also checks
-// the checksums.
+// verify decodes the record at the start of b into r and checks that it belongs at offset. Unless check is set, the seal is
+// the only checksum that it tests.
 func (l *Log) verify(r *Record, b []byte, offset int64, check bool) error {
-	wrongBody, err := r.decodeChecked(b, check)
+	wrongBody, err := r.decodeChecked(b, check, false)
 	if err != nil {
 		return err
 	}
@@ -202,8 +202,11 @@ func (l *Log) verifyDecoded(r *Record, b []byte, offset int64, check bool, wrong
 			return err
 		}
 	}
+	if r.Seal == SealBroken {
+		return ErrSeal
+	}
 	if wrongBody == nil && check && l.propertyCRC {
-		return checkPropertyCRC(b[:r.Size])
+		return VerifyPropertyCRC(b[:r.Size])
 	}
 	return wrongBody
 }
@@ -272,9 +275,9 @@ type Reader struct {
 	held  bool
 	loads bool      // Next waits for the disk outside of page faults; dispatch and recovery have no need
 	one   [1]Record // buffer for Next
-	// TrustCRC skips the body's CRC check, for records that were checked before.
+	// TrustCRC skips the checksums, for records that were checked before.
 	TrustCRC bool
-	// TrustOwn skips the CRC check for records that this process appended, unless [Log.AppendRaw] was ever called.
+	// TrustOwn skips them for records that this process appended, unless [Log.AppendRaw] was ever called.
 	TrustOwn bool
 	// Gap, if not nil, is called when the reader skips a gap between segments.
 	Gap func(from, to int64)
@@ -413,7 +416,7 @@ func (r *Reader) fill() (bool, error) {
 	segment := r.at - r.at%r.log.opts.SegmentSize
 	r.scan.reset(v.File(), segment, r.at-segment, b)
 	trustsAsOwn := r.TrustOwn && !r.log.foreign.Load()
-	r.scan.CheckCRC = !r.TrustCRC && !trustsAsOwn
+	r.scan.CheckCRC, r.scan.trustsSeals = !r.TrustCRC && !trustsAsOwn, trustsAsOwn
 	return true, nil
 }
 

@@ -24,6 +24,7 @@ func (l *Log) ReadCopy(offset int64) (r Record, own mappedfile.View, err error) 
 		}
 		own = v.Copy(int(r.Size))
 		r.moveTo(own.Bytes())
+		r.readSeal(own.Bytes(), false)
 		return l.verifyDecoded(&r, own.Bytes(), offset, true, r.CheckBody())
 	})
 	if err != nil {
@@ -33,16 +34,11 @@ func (l *Log) ReadCopy(offset int64) (r Record, own mappedfile.View, err error) 
 	return r, own, nil
 }
 
-// moveTo points the slices of r into a copy of its stored bytes.
+// moveTo points the slices of r into a copy of its stored bytes, before its seal is read.
 func (r *Record) moveTo(b []byte) {
-	properties := len(b) - len(r.Properties)
-	topicEnd := properties - 2
-	topic := topicEnd - len(r.Topic)
-	bodyEnd := topic - 1
-	if r.Magic == MagicV2 {
-		bodyEnd--
-	}
-	r.Body, r.Topic, r.Properties = b[bodyEnd-len(r.Body):bodyEnd:bodyEnd], b[topic:topicEnd:topicEnd], b[properties:]
+	p := r.parts()
+	topicEnd := p.properties - 2
+	r.Body, r.Topic, r.Properties = b[p.body:p.bodyEnd:p.bodyEnd], b[topicEnd-len(r.Topic):topicEnd:topicEnd], b[p.properties:]
 }
 
 // MayBeCut reports whether the properties, or else the topic, end with a zero byte. Few sound records do. But if another
@@ -58,7 +54,7 @@ func (r *Record) MayBeCut() bool {
 
 // checkLastZero returns a fault unless the file has the zero that made a record [Record.MayBeCut].
 func (l *Log) checkLastZero(r *Record) error {
-	at := r.PhysicalOffset + int64(r.Size) - 1
+	at := r.PhysicalOffset + int64(r.PropertiesAt()+len(r.Properties)) - 1
 	if len(r.Properties) == 0 {
 		at -= 2
 	}

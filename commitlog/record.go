@@ -32,6 +32,7 @@ const (
 	posBornTimestamp  = 40
 	posBornHost       = 48
 	posStoreTimestamp = 56 // 12 later when the born host is IPv6
+	posBody           = 88 // 12 later for each IPv6 host
 
 	fixedSize = 4 + 4 + 4 + 4 + 4 + 8 + 8 + 4 + 8 + 8 + 8 + 8 + 4 + 8 + 4 + 1 + 2
 	ipv6Extra = 12
@@ -59,7 +60,7 @@ const (
 //	76        8       PreparedTransactionOffset
 //	84        4 + n   body length and Body
 //	88 + n    1 / 2   topic length (version 2: two bytes) and Topic
-//	          2 + p   properties length and Properties
+//	          2 + p   properties length, Properties, and the seal if there is one
 //
 // All fields are big-endian and signed. Positions are for IPv4 hosts and version 1.
 type Record struct {
@@ -80,6 +81,8 @@ type Record struct {
 	Body                      []byte
 	Topic                     []byte
 	Properties                []byte
+	// Seal is the state of the record's seal. [Record.AppendTo] writes a new one for [Sealed] and [SealCopied].
+	Seal Seal
 }
 
 // The reasons why a record is invalid. [Decode] wraps them.
@@ -102,15 +105,18 @@ func AppendBlank(b []byte, left int) []byte {
 	return binary.BigEndian.AppendUint32(b, MagicBlank)
 }
 
-// Decode reads the record at the start of b. Body, Topic and Properties alias b. It checks the magic and the lengths, but
-// not the CRC ([Record.CheckBody]) or the physical offset. Errors match [ErrMagic] or [ErrSize].
+// Decode reads the record at the start of b. Body, Topic and Properties alias b. It fails for a wrong magic or length, but
+// not for a checksum ([Record.Check]) or the physical offset. Errors match [ErrMagic] or [ErrSize].
 func Decode(b []byte) (Record, error) {
 	var r Record
 	err := r.decode(b)
+	if err == nil {
+		r.readSeal(b[:r.Size], false)
+	}
 	return r, err
 }
 
-// decode is like Decode, but reuses r.
+// decode is like Decode, but reuses r, and leaves the seal unread.
 func (r *Record) decode(b []byte) error {
 	at, err := r.decodeThroughBody(b)
 	if err != nil {
@@ -119,17 +125,21 @@ func (r *Record) decode(b []byte) error {
 	return r.decodeTail(b, at)
 }
 
-// decodeChecked is like decode, but optionally checks the body. It does so before reading the topic, to keep memory access
-// sequential. On success, every field of r is set.
-func (r *Record) decodeChecked(b []byte, check bool) (wrongBody, err error) {
+// decodeChecked is like Decode, and optionally checks the body. It does so before reading the topic, to keep memory access
+// sequential. On success, every field of r is set. trustsSeal skips the sum of a seal.
+func (r *Record) decodeChecked(b []byte, checksBody, trustsSeal bool) (wrongBody, err error) {
 	at, err := r.decodeThroughBody(b)
 	if err != nil {
 		return nil, err
 	}
-	if check {
+	if checksBody {
 		wrongBody = r.CheckBody()
 	}
-	return wrongBody, r.decodeTail(b, at)
+	if err := r.decodeTail(b, at); err != nil {
+		return nil, err
+	}
+	r.readSeal(b[:r.Size], trustsSeal)
+	return wrongBody, nil
 }
 
 // decodeThroughBody decodes up to the end of the body and returns that position.
@@ -214,6 +224,14 @@ func minSize(topicWidth int, bornIPv6, storeIPv6 bool) int {
 	return n
 }
 
+// Check tests the seal and the body's CRC; the error matches [ErrCRC].
+func (r *Record) Check() error {
+	if r.Seal == SealBroken {
+		return ErrSeal
+	}
+	return r.CheckBody()
+}
+
 // CheckBody compares the body with its CRC; the error matches ErrCRC. A record without a body is not checked, as in Java.
 func (r *Record) CheckBody() error {
 	if len(r.Body) == 0 {
@@ -225,8 +243,8 @@ func (r *Record) CheckBody() error {
 	return nil
 }
 
-// AppendTo appends the encoded record to b. It computes the size and the length fields, and writes all other fields
-// unchanged. Magic selects the width of the topic length. The IPv6 bits of SysFlag must match the hosts.
+// AppendTo appends the encoded record to b. It computes the size, the length fields and the seal, and writes all other fields
+// unchanged. A broken seal stays broken. Magic selects the width of the topic length. The IPv6 bits of SysFlag must match the hosts.
 func (r *Record) AppendTo(b []byte) []byte {
 	m := message.Message{
 		Topic: alias(r.Topic), QueueID: r.QueueID, Flag: r.Flag, ReconsumeTimes: r.ReconsumeTimes,
@@ -235,8 +253,15 @@ func (r *Record) AppendTo(b []byte) []byte {
 	d := draft{
 		m: &m, born: &r.BornHost, store: &r.StoreHost, size: r.EncodedSize(), magic: r.Magic, crc: r.BodyCRC, sysFlag: r.SysFlag,
 		bornTime: r.BornTimestamp, storeTime: r.StoreTimestamp, queueOffset: r.QueueOffset, physicalOffset: r.PhysicalOffset,
+		seal: r.SealBytes(),
 	}
-	return d.appendTo(b)
+	b = d.appendTo(b)
+	if record := b[len(b)-d.size:]; r.Seal == SealBroken {
+		if now, err := Decode(record); err == nil && now.Seal != SealBroken && now.Seal != Sealed { // a change has hidden the damage
+			Reseal(record, SealBroken)
+		}
+	}
+	return b
 }
 
 // alias returns b as a string without copying it. The string must not outlive a change of b.
@@ -244,11 +269,15 @@ func alias(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) 
 
 // EncodedSize returns the number of bytes that AppendTo appends.
 func (r *Record) EncodedSize() int {
-	width := 1
+	return minSize(r.topicWidth(), r.BornHost.Is6(), r.StoreHost.Is6()) + len(r.Body) + len(r.Topic) + len(r.Properties) + r.SealBytes()
+}
+
+// topicWidth returns the bytes that state the length of the topic.
+func (r *Record) topicWidth() int {
 	if r.Magic == MagicV2 {
-		width = 2
+		return 2
 	}
-	return minSize(width, r.BornHost.Is6(), r.StoreHost.Is6()) + len(r.Body) + len(r.Topic) + len(r.Properties)
+	return 1
 }
 
 // Message copies the record's message out of the mapping.

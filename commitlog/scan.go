@@ -38,12 +38,14 @@ const windowSize = 256 << 10
 //	}
 //	if s.Ending() == commitlog.EndDamage { report(s.Err()) }
 type Scanner struct {
-	// CheckCRC treats a wrong body CRC as damage. Record still returns such a record, and Resume continues after it.
+	// CheckCRC treats a wrong body CRC or a broken seal as damage. Record still returns such a record, and Resume continues after it.
 	CheckCRC bool
 	// CheckTorn treats a zeroed 512-byte sector in the topic or properties as damage. A power cut can leave one, and the
-	// body's CRC does not cover those fields. A matching CRC property proves the zeros legal. Use it only after an unclean
+	// body's CRC does not cover those fields. A seal or a matching CRC property proves the zeros legal. Use it only after an unclean
 	// stop, because the properties of other records may hold zeros too.
 	CheckTorn bool
+
+	trustsSeals bool // see Reader.TrustOwn
 
 	file string
 	base int64 // physical offset of the segment's first byte
@@ -118,7 +120,7 @@ func (s *Scanner) nextInto(rec *Record) bool {
 		if s.src == nil && !s.CheckCRC && len(b) >= longRecord {
 			s.fetchAhead(len(b))
 		}
-		wrongBody, err = rec.decodeChecked(b, s.CheckCRC)
+		wrongBody, err = rec.decodeChecked(b, s.CheckCRC, s.trustsSeals)
 	}
 	if err != nil {
 		*rec = Record{}
@@ -131,7 +133,10 @@ func (s *Scanner) nextInto(rec *Record) bool {
 	if wrongBody != nil {
 		return s.stop(wrongBody)
 	}
-	if s.CheckTorn {
+	if s.CheckCRC && rec.Seal == SealBroken {
+		return s.stop(ErrSeal)
+	}
+	if s.CheckTorn && rec.Seal != Sealed {
 		if err := rec.checkTorn(b[:rec.Size], s.pos); err != nil {
 			return s.stop(err)
 		}

@@ -12,8 +12,7 @@ const sectorSize = 512
 // checkTorn returns ErrTorn if a sector of the topic or properties was not written. The record, whose bytes are raw,
 // starts at position at of its file. Elsewhere in a record, a missing sector breaks the magic, the lengths or the CRC.
 func (r *Record) checkTorn(raw []byte, at int64) error {
-	end := at + int64(r.Size)
-	properties := end - int64(len(r.Properties))
+	properties := at + int64(r.PropertiesAt())
 	if from := missingSector(r.Properties, properties); from >= 0 && !provesWhole(raw) {
 		return fmt.Errorf("%w: zeros in its properties, from byte %d of %d on", ErrTorn, from-at, r.Size)
 	}

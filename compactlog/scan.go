@@ -171,7 +171,7 @@ func (l *Log) check(e *Entry, start int64) {
 	}
 	if e.Err != nil {
 		*r = commitlog.Record{}
-	} else if e.Err = r.CheckBody(); e.Err == nil {
+	} else if e.Err = r.Check(); e.Err == nil {
 		return
 	}
 	e.Err = &mappedfile.CorruptError{File: e.File, Offset: e.Position - start, Err: fmt.Errorf("queue offset %d: %w", e.QueueOffset, e.Err)}

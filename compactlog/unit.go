@@ -34,7 +34,6 @@ type Unit struct {
 
 const (
 	unitTrailer = "\x00\x01\xff\xff\xff\xff\x00\x00\x00\x00"
-	positionAt  = 28 // in a record
 )
 
 // DecodeUnit reads the unit at the start of b, and reports whether it can stand for a record.

@@ -158,13 +158,13 @@ func (p *queuePlanner) probe(b []byte, offset int64) (commitlog.Record, bool) {
 	log := p.Log.Queue()
 	if tail := len(b) - probedEnd; len(b) > probedWhole && log.ReadAt(b[:probedEnd], offset) == nil && log.ReadAt(b[tail:], offset+int64(tail)) == nil {
 		const lengthFields = 4 // bytes, of topic and properties
-		if r, err := commitlog.Decode(b); err == nil && int(r.Size) == len(b) && lengthFields+len(r.Topic)+len(r.Properties) <= probedEnd {
-			return r, r.PhysicalOffset == offset
+		if r, err := commitlog.Decode(b); err == nil && int(r.Size) == len(b) && lengthFields+len(r.Topic)+len(b)-r.PropertiesAt() <= probedEnd {
+			return r, r.PhysicalOffset == offset && r.Seal != commitlog.SealBroken
 		}
 	}
 	if log.ReadAt(b, offset) != nil {
 		return commitlog.Record{}, false
 	}
 	r, err := commitlog.Decode(b)
-	return r, err == nil && r.PhysicalOffset == offset && r.CheckBody() == nil
+	return r, err == nil && r.PhysicalOffset == offset && r.Check() == nil
 }

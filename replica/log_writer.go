@@ -133,7 +133,7 @@ func checkRecord(r *commitlog.Record, at int64, b []byte) (err error) {
 	if r.PhysicalOffset != at {
 		return commitlog.ErrPlace
 	}
-	return r.CheckBody()
+	return r.Check()
 }
 
 // invalid returns the error for bytes that are not a record. At the start of a comparison that is not damage: the

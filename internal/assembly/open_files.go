@@ -30,6 +30,7 @@ func (s *opener) openParts() error {
 	s.log, err = commitlog.Open(s.fsys, &commitlog.Options{
 		SegmentSize: s.shape.segment, ReadOnly: s.Mode().OnlyReads(), Sync: s.opts.Sync, SyncTimeout: s.opts.SyncTimeout, FlushEvery: flushEvery, Write: s.opts.Write,
 		FlushThorough: 1, // always sync everything, even less than four pages
+		NoSeal:        s.opts.NoSeal,
 		Sparse:        s.opts.Sparse, Now: s.opts.Now, Budget: budget, Logger: s.opts.Logger, Populate: s.populate(), ZeroAhead: s.zeroAhead(),
 	})
 	if err != nil {

@@ -37,7 +37,7 @@ type Options struct {
 	SegmentSize, QueueSegmentSize     int64
 	StateSegmentSize, RedoSegmentSize int64
 	IndexSlots, IndexEntries          int32
-	NoIndex, RecordCRC                bool
+	NoIndex, NoSeal, RecordCRC        bool
 	MaxMessageSize                    int32
 	StoreHost                         message.Host
 	DelayLevels                       string

@@ -319,7 +319,7 @@ func (s *opener) chooseEncoding() {
 	}
 	s.encoder = &change.Encoder{
 		Dialect: s.dialect, Host: s.opts.StoreHost, Queues: s.queues,
-		RecordCRC: s.shape.recordCRC, StateTable: s.tx != nil,
+		RecordCRC: s.shape.recordCRC, NoSeal: s.opts.NoSeal, StateTable: s.tx != nil,
 	}
 }
 
@@ -336,9 +336,10 @@ func (s *opener) findPropertyCRC(last int64) bool {
 		if err != nil {
 			continue
 		}
-		_, _, ok := commitlog.PropertyCRC(v.Bytes()[:r.Size])
-		// Records with zeros, and those that replace skipped damage, have the property in every store.
-		ok = ok && bytes.IndexByte(r.Properties, 0) < 0 && string(r.Topic) != derive.LostTopic
+		stored, computed, ok := commitlog.PropertyCRC(v.Bytes()[:r.Size])
+		isStale := stored != computed && commitlog.VerifyPropertyCRC(v.Bytes()[:r.Size]) == nil
+		// Records with zeros, and those that replace skipped damage, may have the property in any store.
+		ok = ok && !isStale && bytes.IndexByte(r.Properties, 0) < 0 && string(r.Topic) != derive.LostTopic
 		v.Release()
 		if ok {
 			return true

@@ -44,7 +44,7 @@ func codecCases(*Options) []Case {
 		return func() error {
 			r, err := commitlog.Decode(record)
 			if err == nil && check {
-				err = r.CheckBody()
+				err = r.Check()
 			}
 			return err
 		}

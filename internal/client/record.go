@@ -96,6 +96,22 @@ func (d *decoder) keepProperties(properties []byte) message.Properties {
 	return message.Properties(d.properties.String()[from:])
 }
 
+// withoutSeal drops a last item that is no property but a store's checksum; see commitlog.Seal. The broker has checked it.
+func withoutSeal(properties []byte) []byte {
+	const size = 14
+	at := len(properties) - size
+	if at < 0 || at > 0 && properties[at-1] != 0x02 {
+		return properties
+	}
+	switch lead := properties[at]; {
+	case lead != '~' && lead != '!', bytes.IndexByte(properties[at:], 0x01) >= 0:
+		return properties
+	case lead == '!' && at > 0: // the separator came with the seal
+		return properties[:at-1]
+	}
+	return properties[:at]
+}
+
 // keepBody returns a copy of the body of the newest message. An append to it cannot reach the next body.
 func (d *decoder) keepBody(body []byte) []byte {
 	n := len(body)
@@ -220,7 +236,7 @@ func (d *decoder) decode(b []byte) (m *message.Received, body []byte, err error)
 	if string(topic) != d.topic {
 		d.topic = string(topic)
 	}
-	m.Topic, m.Properties = d.topic, d.keepProperties(r.next(int64(r.int16())))
+	m.Topic, m.Properties = d.topic, d.keepProperties(withoutSeal(r.next(int64(r.int16()))))
 	if r.short || len(r.b) != 0 {
 		return nil, nil, fmt.Errorf("size %d: its lengths do not add up", size)
 	}

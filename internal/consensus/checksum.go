@@ -82,7 +82,7 @@ func isForeign(own, agreed []byte) bool {
 				return isForeignStart(own, agreed)
 			}
 			otherTimes := got.BornTimestamp != want.BornTimestamp && got.StoreTimestamp != want.StoreTimestamp
-			soundMessage := got.CheckBody() == nil && !derive.StandsForLoss(&got)
+			soundMessage := got.Check() == nil && !derive.StandsForLoss(&got)
 			otherMessage := got.BodyCRC != want.BodyCRC || otherTimes
 			return soundMessage && otherMessage
 		}

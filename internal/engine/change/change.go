@@ -50,8 +50,9 @@ type Change struct {
 	// Light belongs to the write path.
 	Light *Numbering
 
-	encoder   *Encoder
-	hasClaims bool // a record may have blank offsets for light queues
+	encoder    *Encoder
+	hasClaims  bool // a record may have blank offsets for light queues
+	isUnsealed bool // see Fits
 }
 
 // Run is one or more records for one queue. They stay together in one segment.
@@ -127,6 +128,9 @@ func (c *Change) EndRun(seq commitlog.Sequence, host message.Host) error {
 	from := 0
 	if n := len(c.Runs); n > 0 {
 		from = c.Runs[n-1].To
+	}
+	if int64(len(c.Records)-from) > c.encoder.MaxRun {
+		c.unseal(len(c.Runs))
 	}
 	if size := int64(len(c.Records) - from); size > c.encoder.MaxRun {
 		c.Records = c.Records[:from]

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"unsafe"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -25,6 +26,7 @@ type Encoder struct {
 	MaxRun     int64 // the most bytes that a run may have
 	MaxBatch   int64 // the most bytes that the records of a batch may have
 	RecordCRC  bool  // every record ends with the CRC property
+	NoSeal     bool  // no record gets a seal
 	StateTable bool  // the store keeps its transactions in a state table
 
 	// Reroute decides for ArrivalQueue, and must not keep the topic. It may be nil.
@@ -154,16 +156,22 @@ func (e *Encoder) checkRecord(m *message.Message, limit int64) error {
 	if err := c.Encode(&head); err != nil {
 		return err
 	}
+	c.unseal(0) // a seal never decides whether a message fits
 	if size := int64(len(c.Records) + len(m.Body)); size > limit {
 		return &commitlog.LimitError{What: "record", Size: size, Limit: limit}
 	}
 	return nil
 }
 
-// needsCRC reports whether a record with these properties gets the CRC property. Zero bytes need it in every store,
-// because recovery could not tell them from a sector that a power cut has lost.
-func (e *Encoder) needsCRC(p message.Properties) bool {
+// needsChecksum reports whether a record with these properties must have a checksum of all its bytes. Zero bytes need one in every
+// store, because recovery could not tell them from a sector that a power cut has lost.
+func (e *Encoder) needsChecksum(p message.Properties) bool {
 	return e.RecordCRC || HasZeros(p)
+}
+
+// getsCRC reports whether a record with these properties gets the CRC property, instead of a seal or nothing.
+func (e *Encoder) getsCRC(p message.Properties) bool {
+	return e.RecordCRC || e.NoSeal && HasZeros(p)
 }
 
 // HasZeros reports whether properties contain a zero byte.
@@ -206,12 +214,12 @@ const headerGrowth = 2*12 + 1
 // maxOverhead is the most that a record needs besides topic, body and properties. It includes a separator and a checksum.
 const maxOverhead = commitlog.MinRecordSize + headerGrowth + 1 + commitlog.PropertyCRCSize
 
-// CheckRoomForCRC refuses a message that needs the CRC property and leaves no room for it.
+// CheckRoomForCRC refuses a message that needs a checksum and leaves no room for it.
 func (e *Encoder) CheckRoomForCRC(m *message.Message) error {
 	const maxProperties = math.MaxInt16 - commitlog.PropertyCRCSize
 	size := int64(maxOverhead + len(m.Topic) + len(m.Body))
 	hasRoom := len(m.Properties) < maxProperties && size+int64(len(m.Properties)) <= e.MaxRun
-	if hasRoom || !e.needsCRC(m.Properties) {
+	if hasRoom || !e.needsChecksum(m.Properties) {
 		return nil
 	}
 	switch n := len(strings.TrimSuffix(string(m.Properties.Delete(message.PropertyCRC32)), "\x02")); {
@@ -225,19 +233,26 @@ func (e *Encoder) CheckRoomForCRC(m *message.Message) error {
 
 // encode appends the message's record to b.
 func (c *Change) encode(b []byte, m *message.Message) ([]byte, error) {
-	e := c.encoder
+	e, from := c.encoder, len(b)
 	if e.EncodesPlainly(m.Properties) {
-		return commitlog.AppendMessageAt(b, m, e.Dialect, e.StoreHost(m))
+		b, err := commitlog.AppendMessageAt(b, m, e.Dialect, e.StoreHost(m))
+		if err != nil {
+			return b, err
+		}
+		return c.reserveSeal(b, from, m.Properties), nil
 	}
-	plain, from := *m, len(b)
+	plain := *m
 	plain.Properties = m.Properties.Delete(message.PropertyCRC32) // the old CRC covers another record
 	hadCRC := len(plain.Properties) < len(m.Properties)
 	b, err := commitlog.AppendMessageAt(b, &plain, e.Dialect, e.StoreHost(m))
-	if err == nil && plain.Properties.Mentions(claimsPrefix) {
+	if err != nil {
+		return b, err
+	}
+	if plain.Properties.Mentions(claimsPrefix) {
 		b = c.reserveClaims(b, from, m.Topic)
 	}
-	if err != nil || !e.needsCRC(plain.Properties) {
-		return b, err
+	if !e.getsCRC(plain.Properties) {
+		return c.reserveSeal(b, from, plain.Properties), nil
 	}
 	return e.reserveCRC(b, from, hadCRC)
 }
@@ -245,13 +260,19 @@ func (c *Change) encode(b []byte, m *message.Message) ([]byte, error) {
 // encodeCopy appends a modified copy of a stored record to b.
 func (c *Change) encodeCopy(b []byte, r *commitlog.Record) ([]byte, error) {
 	e, from := c.encoder, len(b)
-	b = r.AppendTo(b)
+	if r.Seal == commitlog.SealBroken { // its copy would get a sound one
+		return b, commitlog.ErrSeal
+	}
+	bare := *r
+	bare.Seal = commitlog.Unsealed
+	b = bare.AppendTo(b)
 	_, _, hadCRC := commitlog.PropertyCRC(b[from:])
 	if bytes.Contains(r.Properties, []byte(claimsPrefix)) {
 		b = c.reserveClaims(b, from, string(r.Topic))
 	}
-	if !hadCRC && !e.RecordCRC && bytes.IndexByte(r.Properties, 0) < 0 {
-		return b, nil
+	properties := message.Properties(unsafe.String(unsafe.SliceData(r.Properties), len(r.Properties)))
+	if !hadCRC && !e.getsCRC(properties) {
+		return c.reserveSeal(b, from, properties), nil
 	}
 	return e.reserveCRC(b, from, hadCRC)
 }

@@ -119,13 +119,13 @@ func vote(versions [][]byte) []byte {
 	return out
 }
 
-// suspicion ranks a version by signs that outweigh a majority: being a filler, its CRC property, and zeros at its end. Lower is better.
+// suspicion ranks a version by signs that outweigh a majority: being a filler, its seal or CRC property, and zeros at its end. Lower is better.
 func suspicion(b []byte) int {
 	r, err := commitlog.Decode(b)
 	if err == nil && derive.StandsForLoss(&r) {
 		return 2
 	}
-	if stored, computed, ok := commitlog.PropertyCRC(b); ok && stored == computed {
+	if stored, computed, ok := commitlog.PropertyCRC(b); ok && stored == computed || r.Seal == commitlog.Sealed {
 		return -1
 	}
 	if err == nil && bytes.HasSuffix(r.Properties, []byte{0}) {

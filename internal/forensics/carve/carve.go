@@ -187,9 +187,7 @@ func (c *carver) tryRecord(start int64) (end int64, err error) {
 		return 0, nil //nolint:nilerr // not a record
 	}
 	found := Carved{File: c.name, Offset: start, Record: r}
-	stored, computed, ok := commitlog.PropertyCRC(b)
-	wrongCRC := ok && stored != computed
-	if r.CheckBody() != nil || wrongCRC {
+	if r.Check() != nil || commitlog.VerifyPropertyCRC(b) != nil {
 		c.budget -= size
 		c.s.Damaged++
 		found.Damaged = read.DamagedCRC

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -44,6 +45,7 @@ type Stats struct {
 	Records      int64  `json:"records"`
 	Damaged      int64  `json:"damaged"`    // damaged or lost records; a range whose records cannot be counted is one
 	WrongCRC     int64  `json:"wrongCrc"`   // records with a wrong CRC, included in Records
+	Unsealed     int64  `json:"unsealed"`   // sound records in which only the body has a checksum, included in Records
 	PassedOver   int64  `json:"passedOver"` // damaged ranges of the log that were skipped
 	Leftover     int64  `json:"leftover"`   // stale records past the end, left by an earlier truncation
 	Queues       int    `json:"queues"`
@@ -357,6 +359,9 @@ func (c *checker) record(r *read.LogRecord) error {
 	if derive.StandsForLoss(&r.Record) {
 		c.log.addLoss(r.PhysicalOffset, c.stats.LogEnd)
 		return nil
+	}
+	if r.Seal != commitlog.Sealed && !read.HasPropertyCRC(&r.Record) {
+		c.stats.Unsealed++
 	}
 	checkFields(r, c.out)
 	if r.SysFlag.Queued() {

@@ -115,7 +115,7 @@ func (x *explainer) pointsToCopy(file string, start, position int64) {
 	if info, err := fs.Stat(holder.FS, name); err == nil && position >= start && position-start < info.Size() {
 		if r, ok, _ := holder.RecordIn(derive.Segment{File: name, Start: start, Length: info.Size()}, position, finding.Ignore); ok {
 			remark = fmt.Sprintf("the record at position %d (%s, offset %d): %s/%d/%d, %d bytes", position, file, position-start, r.Topic, r.QueueID, r.QueueOffset, r.Size)
-			if r.CheckBody() != nil {
+			if r.Check() != nil {
 				remark += ", damaged"
 			}
 		}

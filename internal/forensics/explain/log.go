@@ -168,10 +168,21 @@ func (x *explainer) recordFields() {
 	}
 	topic := x.next(x.number("topic length", width, nil))
 	x.add("topic", int64(len(topic)), string(topic))
-	x.properties(x.next(x.number("properties length", 2, nil)))
+	properties := x.next(x.number("properties length", 2, nil))
+	if r, err := commitlog.Decode(x.b); err == nil && r.Seal != commitlog.Unsealed {
+		size := cmp.Or(r.SealBytes(), commitlog.SealSize)
+		x.properties(properties[:len(properties)-size])
+		x.add("seal", int64(size), sealText[r.Seal])
+	} else {
+		x.properties(properties)
+	}
 	if rest := int64(len(x.b)) - x.at; rest > 0 {
 		x.add("behind the fields", rest, "")
 	}
+}
+
+var sealText = map[commitlog.Seal]string{
+	commitlog.Sealed: "matches", commitlog.SealCopied: "belongs to another place, and proves nothing", commitlog.SealBroken: "does not match",
 }
 
 // next returns the bytes of the next field, or as many of them as the item has.

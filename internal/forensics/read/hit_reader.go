@@ -38,8 +38,7 @@ func (h *HitReader) ReadFirst(offsets []int64, report func(finding.Finding)) (Lo
 	l.f.ExpectAscending()
 	b := h.recordBytes(l, offsets)
 	if l.dledger == nil || off < l.end {
-		stored, computed, hasCRC := commitlog.PropertyCRC(b)
-		if s := commitlog.NewBytesScanner(l.Segment.File, off, b); s.Next() && (!hasCRC || stored == computed) {
+		if s := commitlog.NewBytesScanner(l.Segment.File, off, b); s.Next() && commitlog.VerifyPropertyCRC(b) == nil {
 			h.lastSize = int64(len(b))
 			return LogRecord{File: l.Segment.File, Record: *s.Record()}, true, nil
 		}

@@ -165,7 +165,7 @@ func (k *keptReader) decode(err error, report func(finding.Finding)) (LogRecord,
 	raw, damage := k.chunk.Record(0)
 	r := LogRecord{File: k.chunk.File().Name(), FileOffset: row.Position}
 	r.Record, err = commitlog.Decode(raw)
-	if damage != nil || err != nil {
+	if damage != nil || err != nil || r.Seal == commitlog.SealBroken {
 		r.Damaged, r.PhysicalOffset, r.Size = DamagedCRC, row.PhysicalOffset, row.Size
 		report(r.Finding(finding.BadKeptFile, finding.Error, "the record from physical offset %d is damaged", row.PhysicalOffset))
 	}

@@ -182,7 +182,7 @@ func (w *logWalk) filledSince(d *Dir) bool {
 
 // yieldCurrent verifies and yields the scanner's current record.
 func (w *logWalk) yieldCurrent(l *LogFile) bool {
-	if hasPropertyCRC(l.Record()) { // avoids building a Finding for every record
+	if HasPropertyCRC(l.Record()) { // avoids building a Finding for every record
 		if f, bad := l.checkPropertyCRC(); bad {
 			return w.badCRC(l, f)
 		}

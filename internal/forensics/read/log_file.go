@@ -154,8 +154,8 @@ func (l *LogFile) Damage() (finding.Finding, error) {
 	return f, nil
 }
 
-// hasPropertyCRC reports whether the record's last property is a CRC of the whole record.
-func hasPropertyCRC(r *commitlog.Record) bool {
+// HasPropertyCRC reports whether the record's last property is a CRC of the whole record.
+func HasPropertyCRC(r *commitlog.Record) bool {
 	at := len(r.Properties) - commitlog.PropertyCRCSize
 	return at >= 0 && string(r.Properties[at:at+len(message.PropertyCRC32)]) == message.PropertyCRC32
 }
@@ -163,14 +163,14 @@ func hasPropertyCRC(r *commitlog.Record) bool {
 // checkPropertyCRC verifies the current record's CRC property, if it has one.
 func (l *LogFile) checkPropertyCRC() (finding.Finding, bool) {
 	r := l.Record()
-	if !hasPropertyCRC(r) {
+	if !HasPropertyCRC(r) {
 		return finding.Finding{}, false
 	}
-	stored, computed, ok := commitlog.PropertyCRC(r.AppendTo(nil))
-	return finding.Finding{
-		Kind: finding.BadCRC, Severity: finding.Error, File: l.Segment.File, Offset: l.Pos(), From: l.Offset(),
-		Text: fmt.Sprintf("CRC of the record does not match its property: %08x computed, %08x stored", computed, stored),
-	}, ok && stored != computed
+	err := commitlog.VerifyPropertyCRC(r.AppendTo(nil))
+	if err == nil {
+		return finding.Finding{}, false
+	}
+	return finding.Finding{Kind: finding.BadCRC, Severity: finding.Error, File: l.Segment.File, Offset: l.Pos(), From: l.Offset(), Text: err.Error()}, true
 }
 
 // current returns the record that Next has found. It reports one that fails its CRC property.

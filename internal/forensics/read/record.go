@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// DamagedCRC is the value of [LogRecord.Damaged] for a record that fails its body CRC or its __CRC32# property
+// DamagedCRC is the value of [LogRecord.Damaged] for a record that fails its body CRC, its seal or its __CRC32# property
 // (5.2.0 and later).
 const DamagedCRC = "crc"
 

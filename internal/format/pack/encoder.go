@@ -93,8 +93,7 @@ func (e *Encoder) scan(in Input, d *Directory) {
 			continue
 		}
 		r, at := s.Record(), int(s.Offset()-in.From)
-		stored, computed, has := commitlog.PropertyCRC(in.Log[at : at+int(r.Size)])
-		wrongPropertyCRC := has && stored != computed
+		wrongPropertyCRC := commitlog.VerifyPropertyCRC(in.Log[at:at+int(r.Size)]) != nil
 		damaged := !sound || wrongPropertyCRC || r.StoreTimestamp < 0
 		followsLooseBytes := at > end
 		switch {

@@ -99,7 +99,7 @@ func (c *cursor) load(at int64) bool {
 	r := &e.Record
 	e.QueueOffset, e.Next, e.Position, e.File = r.QueueOffset, offsetAfter(r), r.PhysicalOffset, c.records.shown
 	c.after = mark{e.Next, e.Position + int64(r.Size)}
-	if e.Err = r.CheckBody(); e.Err != nil {
+	if e.Err = r.Check(); e.Err != nil {
 		e.Err = c.corrupt(e.Position, fmt.Errorf("queue offset %d: %w", at, e.Err))
 	}
 	return c.err == nil

@@ -81,8 +81,8 @@ func (d *Draft) encode(m *message.Message) error {
 		return err
 	}
 	d.queues = append(d.queues, names.Queue{Topic: m.Topic, ID: m.QueueID})
-	if size, limit := int64(len(d.change.Records)), d.service.store.Encoder().MaxBatch; size > limit {
-		return &commitlog.LimitError{What: "batch", Size: size, Limit: limit}
+	if limit := d.service.store.Encoder().MaxBatch; !d.change.Fits(limit) {
+		return &commitlog.LimitError{What: "batch", Size: int64(len(d.change.Records)), Limit: limit}
 	}
 	return nil
 }

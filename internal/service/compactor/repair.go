@@ -178,7 +178,7 @@ func (m *PartRepair) Receive(from io.Reader) error {
 			return nil
 		}
 		delete(absent, at)
-		if record.CheckBody() != nil {
+		if record.Check() != nil {
 			return nil
 		}
 		m.left[at] = true

@@ -352,7 +352,7 @@ func (r *receiver) add(raw []byte, tagsCode int64) error {
 	name := r.queue.Name
 	record, err := commitlog.Decode(raw)
 	continues := err == nil && string(record.Topic) == name.Topic && record.QueueID == name.QueueID && record.QueueOffset >= r.end
-	keyless := continues && compactlog.Key(&record) == nil && record.CheckBody() == nil // only a damaged record may lack its key
+	keyless := continues && compactlog.Key(&record) == nil && record.Check() == nil // only a damaged record may lack its key
 	if !continues || keyless {
 		return failedTransfer("a record does not continue queue %s at offset %d", name, r.end)
 	}

@@ -29,7 +29,7 @@ func ClaimRoom(list string) int {
 	return len(offsetsItem) + 1 + (strings.Count(list, ",")+1)*(len(blankOffset)+1)
 }
 
-// ReserveClaims removes the claims of the record at b[from:], and with them its CRC property. If the record enters light queues
+// ReserveClaims removes the claims of the record at b[from:], and with them its CRC property or seal. If the record enters light queues
 // and then has at most limit bytes, it gets blank offsets, and reserved is true.
 //
 // Such a record names each light queue once and nothing else, because RocketMQ's dispatch fails at a name without an offset.
@@ -38,7 +38,7 @@ func ReserveClaims(b []byte, from int, limit int64) (_ []byte, reserved bool) {
 	if err != nil {
 		return b, false
 	}
-	start, end := len(b)-len(r.Properties), len(b)
+	start, end := from+r.PropertiesAt(), len(b)
 	b, reserved = appendBlankClaims(b, &r, r.SysFlag.Queued() && names.EntersLight(text(r.Topic)))
 	n := len(b) - end + 1 + commitlog.PropertyCRCSize
 	tooLong := n > math.MaxInt16 || int64(start-from+n) > limit
@@ -101,7 +101,7 @@ func AppendNumbered(b, record []byte, offsets []int64) []byte {
 	if err != nil || len(offsets) == 0 {
 		return append(b, record...)
 	}
-	from, properties := len(b), len(record)-len(r.Properties)
+	from, properties := len(b), r.PropertiesAt()
 	blanks := properties + bytes.LastIndex(r.Properties, []byte(offsetsItem)) + len(offsetsItem)
 	b = append(b, record[:blanks]...)
 	for i, offset := range offsets {

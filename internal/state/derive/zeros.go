@@ -13,7 +13,7 @@ import (
 const SectorSize = 512
 
 // ZeroRules tell legal zeros in a record's properties from a sector that was never written. Our records with such zeros
-// carry a CRC property, which decides. The rules are for the records of RocketMQ and of earlier releases.
+// carry a seal or a CRC property, which decides. The rules are for the records of RocketMQ and of earlier releases.
 type ZeroRules struct {
 	segmentSize int64
 	// Records before this physical offset, or stored before this time in ms, were durable at the last checkpoint.
@@ -36,7 +36,7 @@ func NewZeroRules(d *dialect.Dialect, segmentSize int64, stop Stop) ZeroRules {
 	z := ZeroRules{segmentSize: segmentSize, endsNonZero: d.EndsProperties}
 	if !stop.Ours {
 		z.durableTime = stop.DurableTime
-	} else { // a power cut, or a kill during a write, may have taken the CRC property
+	} else { // a power cut, or a kill during a write, may have taken that checksum
 		z.durableOffset = stop.DurableOffset
 		z.endsNonZero = z.endsNonZero || !stop.SameBoot
 		z.lastEndsNonZero = true
@@ -46,6 +46,9 @@ func NewZeroRules(d *dialect.Dialect, segmentSize int64, stop Stop) ZeroRules {
 
 // Suspects is a quick test for a record without a CRC property. If it reports false, [ZeroRules.Next] accepts the record.
 func (z *ZeroRules) Suspects(r *commitlog.Record) bool {
+	if r.Seal == commitlog.Sealed {
+		return false
+	}
 	if bytes.IndexByte(r.Topic, 0) >= 0 {
 		return true
 	}
@@ -73,7 +76,7 @@ func (z *ZeroRules) legal(s *commitlog.Scanner) bool {
 	if b[len(b)-1] == 0 && z.mustEndNonZero(s) {
 		return false
 	}
-	end := r.PhysicalOffset%z.segmentSize + int64(r.Size)
+	end := r.PhysicalOffset%z.segmentSize + int64(r.PropertiesAt()+len(b))
 	for i := bytes.IndexByte(b, 0); i >= 0; i = bytes.IndexByte(b, 0) {
 		from := end - int64(len(b)-i)
 		b = bytes.TrimLeft(b[i:], "\x00")
@@ -108,7 +111,7 @@ func lostSectors(from, to, end int64) bool {
 	case to%SectorSize != 0 || to-from < SectorSize:
 		return false
 	}
-	// If the sector held the start of our CRC property, legal zeros may precede it.
+	// If the sector held the start of our checksum, legal zeros may precede it.
 	return from%SectorSize == 0 || end-to <= int64(commitlog.PropertyCRCSize)
 }
 

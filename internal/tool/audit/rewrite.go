@@ -147,7 +147,7 @@ func (w *rewriter) visit(at int64, e *compactlog.Entry, r *commitlog.Record) {
 // keeps the order.
 func (w *rewriter) salvage(e *compactlog.Entry) *commitlog.Record {
 	r, err := commitlog.Decode(e.Raw)
-	if err != nil || r.CheckBody() != nil {
+	if err != nil || r.Check() != nil {
 		return nil
 	}
 	fitsUnit := r.Size == e.Size && r.StoreTimestamp == e.StoreTime

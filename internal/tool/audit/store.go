@@ -92,6 +92,5 @@ func (s *Store) read(u consumequeue.Unit) bool {
 	if s.record, err = commitlog.Decode(s.raw); err != nil || s.record.PhysicalOffset != u.PhysicalOffset {
 		return false
 	}
-	stored, computed, signed := commitlog.PropertyCRC(s.raw[:s.record.Size])
-	return s.record.CheckBody() == nil && (!signed || stored == computed)
+	return s.record.Check() == nil && commitlog.VerifyPropertyCRC(s.raw[:s.record.Size]) == nil
 }

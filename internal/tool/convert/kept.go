@@ -116,7 +116,8 @@ func (c *conversion) dropHiddenClaims(r *read.LogRecord) {
 		p, _ = p.Set(message.PropertyMultiDispatch, strings.Join(queues, ","))
 		p, _ = p.Set(message.PropertyMultiQueueOffset, strings.Join(offsets, ","))
 	}
-	r.Size, r.Properties = r.Size+int32(len(p)-len(r.Properties)), []byte(p)
+	r.Properties = []byte(p)
+	r.Size = int32(r.EncodedSize())
 }
 
 // closeUp gives a kept record its queue offset in the result.

@@ -152,13 +152,16 @@ func (c *conversion) nextPlace(m *message.Message) place {
 	return place{names.Queue{Topic: m.Topic, ID: m.QueueID}, at}
 }
 
-// appendMessage writes a record that the source lacks. It gets the store time, the host and the kind of checksum of the one before.
+// appendMessage writes a record that the source lacks. It gets the store time and the host of the one before, and a seal
+// unless that one has the CRC property.
 func (c *conversion) appendMessage(log *logWriter, m *message.Message) (commitlog.Record, error) {
 	last, _ := commitlog.Decode(log.buf) // an empty log gives zeros
 	_, _, withCRC := commitlog.PropertyCRC(log.buf)
 	b, err := commitlog.AppendMessageAt(nil, m, c.rules, &last.StoreHost)
 	if err == nil && withCRC {
 		b, err = commitlog.ReservePropertyCRC(b, 0)
+	} else if err == nil && int64(len(b)+1+commitlog.SealSize+commitlog.BlankSize) <= log.segmentSize {
+		b = commitlog.ReserveSeal(b, 0)
 	}
 	r, invalid := commitlog.Decode(b)
 	if err = cmp.Or(err, invalid); err != nil {

@@ -75,6 +75,9 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 	if signed {
 		sign(in.raw, stored^computed)
 	}
+	if old.rec.Seal != commitlog.Unsealed {
+		commitlog.Reseal(in.raw[:r.Size], old.rec.Seal)
+	}
 	return in, err
 }
 

@@ -99,7 +99,7 @@ func (c contents) cut(at int, p *piece) {
 	p.rec, err = commitlog.Decode(c.b[at:])
 	whole := err == nil && !c.overlaps(at, at+int(p.rec.Size))
 	switch {
-	case whole && p.rec.CheckBody() == nil:
+	case whole && p.rec.Check() == nil:
 		p.span = span{at, int(p.rec.Size), sound}
 	case whole && c.isPlaced(at):
 		p.span = span{at, int(p.rec.Size), damaged}

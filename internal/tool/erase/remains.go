@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/encoding/simplifiedchinese"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/property"
@@ -237,7 +238,9 @@ func (p *Plan) chooseRemains(in *piece) bool {
 }
 
 // isTorn reports whether a damaged record has lost its end.
-func isTorn(r *record) bool { return len(r.Properties) == 0 || r.Properties[len(r.Properties)-1] == 0 }
+func isTorn(r *record) bool {
+	return r.Seal != commitlog.Sealed && (len(r.Properties) == 0 || r.Properties[len(r.Properties)-1] == 0)
+}
 
 func (p *Plan) isChosenRemains(in *piece) bool {
 	return in.condition != sound && p.journal.Pieces[p.hash(in.raw)]

@@ -240,7 +240,7 @@ func (s *stateExporter) writeLosses(ctx context.Context, logEnd int64) error {
 		jobs = &pops.State{Lost: []pops.Loss{{Topic: names.JobsTopic, Of: pops.AllGroups, Err: err}}}
 	}
 	firstValid, _ := s.offsets.At(names.JobsTopic, names.JobsGroup, 0)
-	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte(names.JobsTopic), PhysicalOffset: logEnd, StoreTimestamp: s.lastTime}
+	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte(names.JobsTopic), PhysicalOffset: logEnd, StoreTimestamp: s.lastTime, Seal: commitlog.Sealed}
 	for i, lost := range jobs.Lost {
 		s.w.Warn(lost)
 		r.QueueOffset = max(s.nextMarks, firstValid) + int64(i)

@@ -79,7 +79,8 @@ func (r *Record) setProperties(p message.Properties) {
 	if !bytes.HasSuffix(r.Properties, []byte{2}) {
 		p = message.Properties(strings.TrimSuffix(string(p), "\x02"))
 	}
-	r.Size, r.Properties = r.Size+int32(len(p)-len(r.Properties)), []byte(p)
+	r.Properties = []byte(p)
+	r.Size = int32(r.EncodedSize())
 }
 
 // A removal concerns one queue, so a record may be removed from some of its queues and readable in others. A copy then needs the

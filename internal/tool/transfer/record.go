@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -53,10 +54,6 @@ func decodeChecked(b []byte) (r Record, err error) {
 	if int(r.Size) != len(b) {
 		return r, fmt.Errorf("%w: size %d, but there are %d bytes", commitlog.ErrSize, r.Size, len(b))
 	}
-	stored, computed, hasCRC := commitlog.PropertyCRC(b)
-	if hasCRC && stored != computed {
-		return r, fmt.Errorf("the record's CRC does not match: %08x computed, %08x stored", computed, stored)
-	}
-	r.hasCRC = hasCRC
-	return r, r.CheckBody()
+	_, _, r.hasCRC = commitlog.PropertyCRC(b)
+	return r, cmp.Or(commitlog.VerifyPropertyCRC(b), r.Check())
 }

@@ -47,7 +47,7 @@ func (r *Record) dropOrigin() {
 		name, _, rest := timerindex.CutProperty(list)
 		if string(name) == timerindex.PropertyOrigin {
 			r.Properties = slices.Concat(r.Properties[:len(r.Properties)-len(list)], rest)
-			r.Size -= int32(len(list) - len(rest))
+			r.Size = int32(r.EncodedSize())
 			return
 		}
 		list = rest

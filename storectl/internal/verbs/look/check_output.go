@@ -142,6 +142,9 @@ func (o *checkOutput) printChecked(s *check.Stats) {
 		}
 	}
 	say("commit log", "%d to %d, %d records (%s)", s.LogStart, s.LogEnd, s.Records, damaged)
+	if s.Unsealed > 0 {
+		say("seals", "%d records have no seal, so only their bodies have a checksum", s.Unsealed)
+	}
 	say("queues", "%d queues, %d units, %d extension units", s.Queues, s.Units, s.ExtUnits)
 	say("index", "%d files, %d entries", s.IndexFiles, s.Entries)
 	if s.StateRecords+s.RedoUnits > 0 {
