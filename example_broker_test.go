@@ -107,7 +107,7 @@ func ExampleStore_Stats() {
 	}
 	// Output:
 	// accepts puts: true
-	// 1 queue, 1 message, 100 bytes
+	// 1 queue, 1 message, 114 bytes
 }
 
 // Back up a running store, and open the backup.

@@ -40,7 +40,7 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // A message also enters the light queues of [message.Message.SetLightQueues] when it arrives in its own queue. Retries and dead
 // letters do not. The store assigns those offsets, and replaces the property INNER_MULTI_QUEUE_OFFSET.
 //
-// A record whose properties contain a zero byte ends with one more property, its checksum; see [Options].RecordCRC.
+// Under [Options].NoSeal, a record whose properties contain a zero byte ends with one more property, its checksum.
 //
 // The error matches [ErrMessageIllegal] for a message that cannot be stored, and [ErrDiskFull] on a full disk. Puts work
 // again once there is room. After [ErrSyncTimeout] the result has a Size: the message is stored, but may not be durable yet.

@@ -104,7 +104,7 @@ func TestRuntimeInfoHasWhatTheExporterParses(t *testing.T) {
 		require.NoError(t, err)
 		for key, pattern := range map[string]string{
 			"getFoundTps": `^0.10 `, "getTransferredTps": `^0.20 `, "getMissTps": `^0.30 `, "getTotalTps": `^0.40 `,
-			"brokerActive": `^true$`, "putMessageAverageSize": `^115.5$`, "remainHowManyDataToFlush": `^0 B$`,
+			"brokerActive": `^true$`, "putMessageAverageSize": `^130.5$`, "remainHowManyDataToFlush": `^0 B$`,
 			"putMessageDistributeTime": `^\[<=0ms\]:2 (\[\S+\]:0 ){12}$`, "commitLogDiskRatio": `^[01]\.\d+$`,
 			"commitLogDirCapacity": `^Total : [\d.]+ (.i)?B, Free : [\d.]+ (.i)?B\.$`, "dispatchMaxBuffer": `^0$`,
 			"getMessageEntireTimeMax": `^\d+$`, "putMessageEntireTimeMax": `^\d+$`, "queryThreadPoolQueueCapacity": `^0$`,

@@ -36,7 +36,7 @@ func Example() {
 	}
 	check(l.Close())
 	// Output:
-	// message 0 has 1097 bytes at 0
-	// message 1 has 2097 bytes at 1097
-	// message 2 has 1097 bytes at 4096
+	// message 0 has 1111 bytes at 0
+	// message 1 has 2111 bytes at 1111
+	// message 2 has 1111 bytes at 4096
 }

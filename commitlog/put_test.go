@@ -47,7 +47,7 @@ func TestPutWritesWhatEncodingAndAppendingWrite(t *testing.T) {
 					var got, want commitlog.Result
 					run, wantErr := commitlog.AppendMessageAt(nil, m, d, host)
 					if wantErr == nil {
-						want, wantErr = plain.Append(t.Context(), run, seq, false)
+						want, wantErr = plain.Append(t.Context(), commitlog.ReserveSeal(run, 0), seq, false)
 					}
 					require.Equal(t, wantErr, put.Put(t.Context(), m, d, host, seq, false, &got))
 					require.Equal(t, want, got)

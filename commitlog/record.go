@@ -256,7 +256,8 @@ func (r *Record) AppendTo(b []byte) []byte {
 		seal: r.SealBytes(),
 	}
 	b = d.appendTo(b)
-	if record := b[len(b)-d.size:]; r.Seal == SealBroken {
+	if r.Seal == SealBroken {
+		record := b[len(b)-d.size:]
 		if now, err := Decode(record); err == nil && now.Seal != SealBroken && now.Seal != Sealed { // a change has hidden the damage
 			Reseal(record, SealBroken)
 		}

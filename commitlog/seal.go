@@ -296,7 +296,8 @@ func Reseal(record []byte, was Seal) {
 }
 
 // Move gives a whole record another physical offset, and renews its seal as [Reseal] does.
-func Move(record []byte, physicalOffset int64, was Seal) {
+func Move(record []byte, physicalOffset int64) {
+	r, _ := Decode(record) // a record with wrong lengths has no seal
 	binary.BigEndian.PutUint64(record[posPhysicalOffset:], uint64(physicalOffset))
-	Reseal(record, was)
+	Reseal(record, r.Seal)
 }

@@ -32,11 +32,11 @@ func (l *Log) Append(raw []byte, tagsCode int64) error {
 				return err
 			}
 		}
-		return l.append(Unit{0, r.Size, tagsCode, r.StoreTimestamp, r.QueueOffset}, raw[:r.Size], r.Seal)
+		return l.append(Unit{0, r.Size, tagsCode, r.StoreTimestamp, r.QueueOffset}, raw[:r.Size])
 	})
 }
 
-func (l *Log) append(u Unit, raw []byte, seal commitlog.Seal) error {
+func (l *Log) append(u Unit, raw []byte) error {
 	w, p := &l.pending, l.newest()
 	switch end := max(l.end(), w.end); {
 	case u.QueueOffset < end || !isOffset(u.QueueOffset):
@@ -44,13 +44,13 @@ func (l *Log) append(u Unit, raw []byte, seal commitlog.Seal) error {
 	case !l.fits(0, 0, len(raw)):
 		return &commitlog.LimitError{What: "record of a compacted topic", Size: int64(u.Size), Limit: l.dir.sizes.MaxRecord()}
 	case p == nil || p.closed || !l.fits(p.Bytes+int64(len(w.records)), p.Records+len(w.units)/UnitSize, len(raw)):
-		return l.roll(u, raw, seal)
+		return l.roll(u, raw)
 	}
 	at := len(w.records)
 	u.Position = p.Start + p.Bytes + int64(at)
 	w.records = append(w.records, raw...)
 	w.units, w.end = u.AppendTo(w.units), u.QueueOffset+1
-	commitlog.Move(w.records[at:], u.Position, seal)
+	commitlog.Move(w.records[at:], u.Position)
 	if len(w.records) < chunk {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (l *Log) fits(bytes int64, records, size int) bool {
 //
 // RocketMQ deletes a last log file that lacks its queue file, so the log file comes first. It would go on after an empty pair,
 // where its pulls get stuck, so both files appear with their content.
-func (l *Log) roll(u Unit, raw []byte, seal commitlog.Seal) error {
+func (l *Log) roll(u Unit, raw []byte) error {
 	if err := l.sync(); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (l *Log) roll(u Unit, raw []byte, seal commitlog.Seal) error {
 	}
 	u.Position = p.Start
 	record, unit := slices.Clone(raw), u.AppendTo(nil)
-	commitlog.Move(record, u.Position, seal)
+	commitlog.Move(record, u.Position)
 	err := l.create(p.Log, record, sizes.Log)
 	if err == nil {
 		err = l.create(p.Units, unit, sizes.Units)

@@ -46,7 +46,7 @@ func (l *Log) Rewrite(before, covered int64, keep func(*Entry) (bool, error)) er
 	}
 	scanErr := l.Scan(0, last.End, 0, func(e *Entry) (stays bool) {
 		if stays, err = keep(e); stays && err == nil {
-			err = out.append(e.Unit, e.Raw, e.Record.Seal)
+			err = out.append(e.Unit, e.Raw)
 		}
 		return err == nil
 	})

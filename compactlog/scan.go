@@ -164,6 +164,8 @@ func (l *Log) check(e *Entry, start int64) {
 	*r, e.Err = commitlog.Decode(e.Raw)
 	switch {
 	case e.Err != nil:
+	case r.Seal == commitlog.SealBroken: // its key may be wrong too
+		e.Err = commitlog.ErrSeal
 	case r.PhysicalOffset != e.Position:
 		e.Err = fmt.Errorf("%w: says %d, lies at %d", commitlog.ErrPlace, r.PhysicalOffset, e.Position)
 	case r.Size != e.Size || r.QueueOffset != e.QueueOffset || r.QueueID != l.name.QueueID || string(r.Topic) != l.name.Topic:
@@ -171,7 +173,7 @@ func (l *Log) check(e *Entry, start int64) {
 	}
 	if e.Err != nil {
 		*r = commitlog.Record{}
-	} else if e.Err = r.Check(); e.Err == nil {
+	} else if e.Err = r.CheckBody(); e.Err == nil {
 		return
 	}
 	e.Err = &mappedfile.CorruptError{File: e.File, Offset: e.Position - start, Err: fmt.Errorf("queue offset %d: %w", e.QueueOffset, e.Err)}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -39,6 +40,7 @@ func clockWentBack(t *testing.T, damagedByte int64) (_ *memfs.FS, log []byte, da
 	for at := damaged + size; at < end; at += size {
 		stored := log[at+storeTimeAt:]
 		binary.BigEndian.PutUint64(stored, binary.BigEndian.Uint64(stored)-3_600_000)
+		commitlog.Reseal(log[at:at+size], commitlog.Sealed)
 	}
 	require.NoError(t, fsys.WriteFile(firstSegment, bytes.Clone(log)))
 	return fsys, log[:end], damaged

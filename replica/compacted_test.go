@@ -25,7 +25,7 @@ func (m *javaMaster) fillCompacted(t *testing.T) {
 		m.bodies[remoting.GetAllTopicConfig] = `{"topicConfigTable":{"C":{"topicName":"C","attributes":{"cleanup.policy":"COMPACTION"}}}}`
 	})
 	for i := range 100 {
-		_, err := m.store.Put(t.Context(), &message.Message{Topic: "C", Body: make([]byte, 800), Properties: message.Properties(fmt.Sprint("KEYS\x01", min(i, 1)))})
+		_, err := m.store.Put(t.Context(), &message.Message{Topic: "C", Body: make([]byte, 785), Properties: message.Properties(fmt.Sprint("KEYS\x01", min(i, 1)))})
 		require.NoError(t, err)
 	}
 }

@@ -226,6 +226,7 @@ func TestATopicWithAnInvalidNameIsFollowed(t *testing.T) {
 	_, err := master.Put(t.Context(), &message.Message{Topic: "odd_topic", Body: []byte("a")})
 	require.NoError(t, err)
 	log := bytes.Replace(logOf(t, master), []byte("odd_topic"), []byte("odd.topic"), 1)
+	commitlog.Reseal(log, commitlog.Sealed)
 	require.ErrorIs(t, replay(t, backup, frames(log, segment)), io.EOF)
 	_, err = backup.Message(t.Context(), "odd.topic", 0, 0)
 	require.NoError(t, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -141,11 +142,29 @@ func overwriteLog(t *testing.T, dir string, at int64, b []byte) {
 	require.NoError(t, f.Close())
 }
 
+// hideDamage renews the seal of a changed record in the first segment. Nothing then shows the change, as in a record of RocketMQ.
+func hideDamage(t *testing.T, dir string, at int64) {
+	t.Helper()
+	log, err := os.ReadFile(filepath.Join(dir, "commitlog", strings.Repeat("0", 20)))
+	require.NoError(t, err)
+	overwriteLog(t, dir, at, resealed(t, log[at:]))
+}
+
+// resealed returns the first record of b with a new seal.
+func resealed(t *testing.T, b []byte) []byte {
+	t.Helper()
+	r, err := commitlog.Decode(b)
+	require.NoError(t, err)
+	commitlog.Reseal(b[:r.Size], commitlog.Sealed)
+	return b[:r.Size]
+}
+
 func TestABackupShowsBatchesTrimsAndDamageLikeItsStore(t *testing.T) {
 	t.Parallel()
 	dir := askedStore(t, 4096, 60, 150, func(s *rocketstore.Store) error { return s.Trim(t.Context(), "T", 3, 2) })
 	rows := listedRows(t, "cat", dir)
 	overwriteLog(t, dir, rows[2].PhysicalOffset+63, []byte{1}) // another store time breaks the batch
+	hideDamage(t, dir, rows[2].PhysicalOffset)
 	requireSameAnswers(t, dir, uploaded(t, dir), longtest.Size(1, 15))
 
 	overwriteLog(t, dir, rows[8].PhysicalOffset+100, []byte("body"))

@@ -57,6 +57,7 @@ func TestJSONAndReportKeepTheBytesOfARecord(t *testing.T) {
 	b, err := os.ReadFile(log)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(log, bytes.Replace(b, []byte("Text"), []byte(gbk), 1), 0o600))
+	hideDamage(t, dir, 0)
 	found, _, _ := rows[records.Row](t, "cat", dir, "--body", "plain")
 	require.Equal(t, gbk, string(found[0].BodyBase64))
 	require.Equal(t, gbk, string(found[0].TopicBase64))

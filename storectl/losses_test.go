@@ -157,6 +157,7 @@ func TestSwapListsAMessageWhoseQueueOffsetAnotherRecordTakes(t *testing.T) {
 		s, made := openTiny(t).add("A", 5, ""), filepath.Join(golden.TempDir(t), "new")
 		s.stop()
 		s.poke(s.at[tt.record]+27, tt.claims)
+		hideDamage(t, s.dir, s.at[tt.record])
 		output(t, cli.StatusFindings, "rebuild", s.dir, "--to", made)
 		require.Regexp(t, "lost +A/0: "+tt.want, output(t, 0, "swap", s.dir, "--from", made))
 	}

@@ -97,8 +97,9 @@ func TestWhyFindsTheGroupInEachFormOfRetryTopic(t *testing.T) {
 	} {
 		s := openTiny(t).add("c_d", 1, id).add("%RETRY%1234567", 1, id+tt.mark)
 		s.stop()
-		raw := strings.Replace(output(t, cli.StatusFine, "export", s.dir, "--format", "raw"), "%1234567", "%"+tt.name, 1) // a put refuses "+"
-		dir, status, errOut := importSmall(t, []string{raw})
+		raw := []byte(strings.Replace(output(t, cli.StatusFine, "export", s.dir, "--format", "raw"), "%1234567", "%"+tt.name, 1)) // a put refuses "+"
+		resealed(t, raw[s.at[1]:])
+		dir, status, errOut := importSmall(t, []string{string(raw)})
 		require.Zero(t, status, errOut)
 		for next, status := range []int{cli.StatusFindings, cli.StatusFine} {
 			offsets := fmt.Appendf(nil, `{"offsetTable":{"c_d@%s":{0:1},"c_d@%s":{0:1},"%%RETRY%%%s@%[1]s":{0:%[4]d}}}`, tt.group, tt.other, tt.name, next)

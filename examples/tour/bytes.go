@@ -113,7 +113,7 @@ func showRecord(dir fs.FS, physicalOffset int64) error {
 	b.field(4+len(r.Body), "length and body: %q", r.Body)
 	b.field(1+len(r.Topic), "length and topic: %q", r.Topic)
 	b.field(2+len(r.Properties), "length and properties: %s", separators.Replace(string(r.Properties)))
-	b.field(r.SealBytes(), "the seal, a checksum of all but the body, which matches")
+	b.field(r.SealBytes(), "our seal, a checksum of all but the body")
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -122,7 +123,9 @@ func (p *Pull) copyRecord(ctx context.Context, res *rocketstore.GetResult, i int
 
 // checkUncut sets p.fault if a cut of the log has put zeros into record i. Call it after using the record.
 func (p *Pull) checkUncut(ctx context.Context, res *rocketstore.GetResult, i int) {
-	if p.fault != nil || !res.Records[i].MayBeCut() {
+	raw := res.Raw(i)
+	hasLostSeal := res.Records[i].Seal == commitlog.Sealed && raw[len(raw)-1] == 0
+	if p.fault != nil || !hasLostSeal && !res.Records[i].MayBeCut() {
 		return
 	}
 	if r, err := p.reads.store.Message(ctx, p.wish.Topic, p.wish.QueueID, res.Offsets[i]); err != nil || !r.MayBeCut() {

@@ -185,7 +185,7 @@ func (c *checker) resume(ctx context.Context) error {
 		return err
 	}
 	c.stats.Records, c.stats.Damaged, c.stats.Leftover, c.stats.LastStoreTime = s.Stats.Records, s.Stats.Damaged, s.Stats.Leftover, s.Stats.LastStoreTime
-	c.stats.PassedOver, c.stats.WrongCRC = s.Stats.PassedOver, s.Stats.WrongCRC
+	c.stats.PassedOver, c.stats.WrongCRC, c.stats.Unsealed = s.Stats.PassedOver, s.Stats.WrongCRC, s.Stats.Unsealed
 	maps.Copy(c.stats.Findings, s.Stats.Findings)
 	c.from = s.Next
 	return nil

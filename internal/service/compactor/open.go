@@ -177,8 +177,14 @@ func (q *queue) reconcile(unclean bool) (string, error) {
 	return q.startAgain(c.good)
 }
 
-// A copy differs from its original only in the bytes of its position.
+// A copy differs from its original only in the bytes of its position, and in its seal.
 const positionFrom, positionTo = 28, 36
+
+// isExactCopy reports whether a sound copy has all other bytes of its original.
+func isExactCopy(e, original *compactlog.Entry) bool {
+	afterPosition := func(e *compactlog.Entry) []byte { return e.Raw[positionTo : len(e.Raw)-e.Record.SealBytes()] }
+	return bytes.Equal(e.Raw[:positionFrom], original.Raw[:positionFrom]) && bytes.Equal(afterPosition(e), afterPosition(original))
+}
 
 // comparison walks along the copies and the commit log.
 type comparison struct {
@@ -238,7 +244,7 @@ func (c *comparison) check(e *compactlog.Entry) {
 	}
 	c.test(e.QueueOffset, func(original *compactlog.Entry) bool {
 		c.matched = true
-		if e.Err == nil && bytes.Equal(e.Raw[:positionFrom], original.Raw[:positionFrom]) && bytes.Equal(e.Raw[positionTo:], original.Raw[positionTo:]) {
+		if e.Err == nil && isExactCopy(e, original) {
 			return false
 		}
 		if !isCopy(e, original) {

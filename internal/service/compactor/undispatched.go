@@ -56,14 +56,17 @@ func (q *queue) repairIfTorn(at int64, original []byte) error {
 	return nil
 }
 
-// isTorn reports whether a copy differs from its original, but only by zeros. Its position does not count.
+// isTorn reports whether a copy differs from its original, but only by zeros. Its position does not count, nor
+// the digits of its seal.
 func isTorn(copied, original []byte) (torn bool) {
 	if len(copied) != len(original) {
 		return false
 	}
+	r, _ := commitlog.Decode(original) // it was just encoded
 	for i, b := range copied {
 		inPosition := i >= positionFrom && i < positionTo
-		if b == original[i] || inPosition {
+		isDigit := i >= len(original)-r.SealBytes() && b != 0
+		if b == original[i] || inPosition || isDigit {
 			continue
 		}
 		if b != 0 {

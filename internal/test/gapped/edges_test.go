@@ -59,7 +59,9 @@ func TestCheckReportsPlainFillersWhereRocketMQMissesMessages(t *testing.T) {
 // smallStore returns a store whose only queue has n messages of the smallest size.
 func smallStore(t *testing.T, n int) *gapped.Store {
 	s := gapped.Empty(t)
-	store, err := rocketstore.Open(s.Dir, gapped.Options())
+	o := gapped.Options()
+	o.NoSeal = true // for the smallest records that a log can have
+	store, err := rocketstore.Open(s.Dir, o)
 	require.NoError(t, err)
 	for range n {
 		_, err := store.Put(t.Context(), &message.Message{Topic: "T"})

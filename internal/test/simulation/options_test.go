@@ -48,6 +48,7 @@ func (w *world) drawOptions() rocketstore.Options {
 	o.FlushEvery = pick(w, time.Second, time.Hour, time.Hour)
 	o.CheckpointEvery = pick(w, 0, 3*time.Second, time.Hour)
 	o.Sparse, o.RecordCRC, o.HoldDelayed = w.oneIn(3), w.oneIn(20), w.oneIn(3)
+	o.NoSeal = o.Sparse && o.HoldDelayed // one life in nine, without a draw of its own that would change every seed
 	o.MaxMapped = pick(w, 0, 0, 1, 4)
 	o.MaxMessageSize = pick[int32](w, 0, 0, 0, 2000)
 	o.DedupWindow = pick(w, 0, 2*time.Second, 2*time.Second, 30*time.Second)

@@ -112,7 +112,7 @@ func TestWaitingRecordsAreTheRealOnes(t *testing.T) {
 			name := "rocketmq-" + version + "/clean"
 			dir := golden.Unpack(t, name)
 			theirs := open(t, dir, &rocketstore.Options{ReadOnly: true})
-			ours := inMemory(t, memfs.New(), line)
+			ours := inMemory(t, memfs.New(), line, withJavasBytes)
 			waiting, records := 0, golden.Load(t, name).Records()
 			for i := range records {
 				r := &records[i]

@@ -94,7 +94,9 @@ func TestCopiesAreTheRealOnes(t *testing.T) {
 			compared := 0
 			synctest.Test(t, func(t *testing.T) {
 				n := newNotebook()
-				s := checked(t, memfs.New(), line, rocketstore.Checks{Checker: n, MaxAge: 1000000 * time.Hour})
+				s := inMemory(t, memfs.New(), line, withJavasBytes, func(o *rocketstore.Options) {
+					o.Checks = rocketstore.Checks{Checker: n, MaxAge: 1000000 * time.Hour}
+				})
 				want := make(map[string][]*golden.Record)
 				for key, list := range copies {
 					if len(list) < 4 {

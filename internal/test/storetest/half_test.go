@@ -30,13 +30,19 @@ func endOf(r rocketstore.PutResult, commit bool) rocketstore.TransactionEnd {
 }
 
 // inMemory is a store of a dialect in memory.
-func inMemory(t *testing.T, fsys *memfs.FS, line string) *rocketstore.Store {
+func inMemory(t *testing.T, fsys *memfs.FS, line string, changes ...func(*rocketstore.Options)) *rocketstore.Store {
 	t.Helper()
 	o := small()
 	o.FS, o.Dialect, o.HoldDelayed = fsys, line, true
 	o.StateSegmentSize, o.RedoSegmentSize = 240, 200
+	for _, change := range changes {
+		change(o)
+	}
 	return open(t, "", o)
 }
+
+// withJavasBytes is for tests that compare our records with those of RocketMQ.
+func withJavasBytes(o *rocketstore.Options) { o.NoSeal = true }
 
 // eachEngine runs a test for the state table and the half topic.
 func eachEngine(t *testing.T, f func(t *testing.T, line string)) {
