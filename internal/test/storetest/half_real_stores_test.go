@@ -214,7 +214,7 @@ func TestHalfOpAndCommitRecordsAreTheRealOnes(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			dir := golden.Unpack(t, "rocketmq-"+version+"/clean")
 			theirs := open(t, dir, &rocketstore.Options{ReadOnly: true})
-			ours := inMemory(t, memfs.New(), line)
+			ours := inMemory(t, memfs.New(), line, withJavasBytes)
 			commits, records := 0, golden.Load(t, "rocketmq-"+version+"/clean").Records()
 			halves := make(map[int64]*golden.Record)
 			for i := range records {

@@ -41,7 +41,7 @@ func inMemory(t *testing.T, fsys *memfs.FS, line string, changes ...func(*rocket
 	return open(t, "", o)
 }
 
-// withJavasBytes is for tests that compare our records with those of RocketMQ.
+// withJavasBytes is for tests that compare our records with those of RocketMQ, or that stand in for it.
 func withJavasBytes(o *rocketstore.Options) { o.NoSeal = true }
 
 // eachEngine runs a test for the state table and the half topic.

@@ -99,7 +99,9 @@ func TestAStoredTopicKeepsItsInvalidName(t *testing.T) {
 	put, err := source.Put(t.Context(), msg("odd_topic", 0, "body", "tag", "k"))
 	require.NoError(t, err)
 	require.NoError(t, source.ReadRaw(0, put.Size, func(b []byte) error {
-		return (*assembly.Store)(s).AppendRaw(t.Context(), 0, bytes.Replace(b, []byte("odd_topic"), []byte("odd.topic"), 1))
+		b = bytes.Replace(b, []byte("odd_topic"), []byte("odd.topic"), 1)
+		commitlog.Reseal(b, commitlog.Sealed)
+		return (*assembly.Store)(s).AppendRaw(t.Context(), 0, b)
 	}))
 	for way, err := range readEachWay(t, s, "odd.topic", 0) {
 		require.NoError(t, err, way)

@@ -231,7 +231,7 @@ func TestDamageCanBeSkipped(t *testing.T) {
 		{"header", 0, make([]byte, 40), 1},
 		{"three records", 100, make([]byte, 300), 4},
 		{"end of the segment", 3800, make([]byte, 296), 3},
-		{"whole segment", 0, make([]byte, 4096), 33},
+		{"whole segment", 0, make([]byte, 4096), 29},
 	} {
 		t.Run(harm.name, func(t *testing.T) {
 			if harm.offset+int64(len(harm.bytes)) == 4096 { // a power cut may leave such zeros

@@ -60,7 +60,7 @@ func tableBytes(t *testing.T, fsys *memfs.FS) int64 {
 	return sum
 }
 
-// No CRC covers the number of a prepared message. A damaged number is reported and replaced by a number at the end.
+// In a record of RocketMQ, no checksum covers the number of a prepared message. A damaged number is reported and replaced by a number at the end.
 // Other transactions keep their numbers.
 func TestDamagedNumbersOfPreparedMessages(t *testing.T) {
 	for name, number := range map[string]int64{
@@ -69,7 +69,7 @@ func TestDamagedNumbersOfPreparedMessages(t *testing.T) {
 		for _, harmed := range []int{0, 4, 9} {
 			t.Run(name, func(t *testing.T) {
 				fsys := memfs.New()
-				s := inMemory(t, fsys, "3.1")
+				s := inMemory(t, fsys, "3.1", withJavasBytes)
 				put := prepare(t, s, 10)
 				commit(t, s, put[8])
 				require.NoError(t, s.Abandon())
@@ -111,6 +111,7 @@ func TestFarNumbersThatBearEachOtherOutAreKept(t *testing.T) {
 	fsys := memfs.New()
 	o := small()
 	o.FS, o.Dialect, o.HoldDelayed = fsys, "3.1", true
+	withJavasBytes(o)
 	s := open(t, "", o)
 	put := prepare(t, s, 4)
 	require.NoError(t, s.Abandon())
@@ -129,7 +130,7 @@ func TestFarNumbersThatBearEachOtherOutAreKept(t *testing.T) {
 // An impossible number in a replica's feed does not stop dispatch. The next recovery numbers the record and adds it to
 // the table.
 func TestDamagedNumberInAReplicasFeedDoesNotStopTheDispatch(t *testing.T) {
-	from := inMemory(t, memfs.New(), "3.1")
+	from := inMemory(t, memfs.New(), "3.1", withJavasBytes)
 	put := prepare(t, from, 3)
 	var log []byte
 	for r, err := range (*assembly.Store)(from).Records(0) {
@@ -154,7 +155,7 @@ func TestDamagedNumberInAReplicasFeedDoesNotStopTheDispatch(t *testing.T) {
 // A late commit with a number that RocketMQ assigned twice delivers its message once and closes its record.
 func TestLateCommitWithAnOldNumberClosesItsRecord(t *testing.T) {
 	fsys := memfs.New()
-	s := inMemory(t, fsys, "3.1")
+	s := inMemory(t, fsys, "3.1", withJavasBytes)
 	put := prepare(t, s, 4)
 	require.NoError(t, s.Abandon())
 	setNumber(t, fsys, put[3].PhysicalOffset, 1) // as 3.1 numbers after a crash

@@ -114,7 +114,7 @@ func TestEachWayToReadReportsAChangedHeader(t *testing.T) {
 					return false
 				}
 			}
-			for r, err := range d.Query(d.Context(), rocketstore.Query{Topic: "T", Key: "key"}) {
+			for r, err := range d.Query(d.Context(), rocketstore.QueryRequest{Topic: "T", Key: "key"}) {
 				if err == nil && string(r.Body) == "pay" {
 					return false
 				}

@@ -185,7 +185,7 @@ func TestRecordCRCOutlastsRecordsThatDoNotShowIt(t *testing.T) {
 
 func TestCopyDoesNotKeepTheChecksumOfItsOriginal(t *testing.T) {
 	o := small()
-	o.FS = memfs.New()
+	o.FS, o.NoSeal = memfs.New(), true
 	s := open(t, "", o)
 	res, err := s.Put(t.Context(), msg("T", 0, "body", zeros(1), "key"))
 	require.NoError(t, err)
@@ -206,7 +206,7 @@ func TestPowerCutThatTakesOnlyTheEndOfAPageOpens(t *testing.T) {
 		disk, o := crashfs.New(memfs.New()), small()
 		o.FS, o.FlushEvery = disk, time.Hour
 		s := open(t, "", o)
-		for i, size := range []int{4096 - rest - commitlog.MinRecordSize - 1, 500, 500} {
+		for i, size := range []int{4096 - rest - commitlog.MinRecordSize - 1 - commitlog.SealSize, 500, 500} {
 			_, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: bytes.Repeat([]byte("x"), size)})
 			require.NoError(t, err)
 			if i == 0 {
