@@ -25,14 +25,21 @@ import (
 
 // goSeen is what one push consumer of the Go client got.
 type goSeen struct {
-	mu     sync.Mutex
-	bodies []string
+	mu         sync.Mutex
+	bodies     []string
+	properties []map[string]string // of each body
 }
 
 func (s *goSeen) all() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.bodies)
+}
+
+func (s *goSeen) allProperties() []map[string]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.properties)
 }
 
 func startGoConsumer(t *testing.T, name, namesrvs, group, topic, tags string, options ...consumer.Option) (*goSeen, rocketmq.PushConsumer) {
@@ -50,6 +57,7 @@ func startGoConsumer(t *testing.T, name, namesrvs, group, topic, tags string, op
 		defer seen.mu.Unlock()
 		for _, m := range messages {
 			seen.bodies = append(seen.bodies, strings.TrimRight(string(m.Body), ".")+" "+m.GetTags()+" "+m.GetKeys()+" "+m.GetProperty("n"))
+			seen.properties = append(seen.properties, m.GetProperties())
 		}
 		return consumer.ConsumeSuccess, nil
 	}))
@@ -147,6 +155,7 @@ func goUses(t *testing.T, server flow) {
 		t.Helper()
 		eventually(t, patience, &javaProcess{log: &tail{}}, "messages", func() bool { return len(s.all()) >= len(want) })
 		require.ElementsMatch(t, want, s.all())
+		require.False(t, slices.ContainsFunc(s.allProperties(), showsSeal))
 	}
 	one, c1 := startGoConsumer(t, "c1", ns.addr, "CG1", topic, "*")
 	check(one, want)

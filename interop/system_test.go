@@ -4,6 +4,7 @@ package interop_test
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,18 +21,27 @@ import (
 
 // tried is one delivery, as a driver prints it.
 type tried struct {
-	at       int64 // ms
-	topic    string
-	retries  int
-	body, id string
+	at         int64 // ms
+	topic      string
+	retries    int
+	body, id   string
+	properties map[string]string
 }
 
 func deliveries(t *testing.T, client *javaProcess, name string) (list []tried) {
 	t.Helper()
 	for _, row := range client.do(t, "seen", name) {
 		var d tried
-		_, err := fmt.Sscan(row, &d.at, &d.topic, &d.retries, &d.body, &d.id)
+		var query string
+		_, err := fmt.Sscan(row, &d.at, &d.topic, &d.retries, &d.body, &d.id, &query)
 		require.NoError(t, err, row)
+		values, err := url.ParseQuery(query)
+		require.NoError(t, err, row)
+		d.properties = map[string]string{}
+		for name := range values {
+			d.properties[name] = values.Get(name)
+		}
+		require.False(t, showsSeal(d.properties), row)
 		list = append(list, d)
 	}
 	return list

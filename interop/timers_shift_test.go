@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -50,12 +51,11 @@ func newShifts(t *testing.T, l wireLine) *shifts {
 	}
 }
 
+func (s *shifts) dialect() string { return strings.Replace(s.line.version[:3], "5.5", "5.3", 1) }
+
 func (s *shifts) beginOurs() {
 	o := &broker.Options{Name: "broker-a", Dir: s.masterDir, NameServers: []string{s.namesrv}}
-	o.Store.Dialect = "5.3"
-	if s.line.version == "4.9.7" {
-		o.Store.Dialect = "4.9"
-	}
+	o.Store.Dialect = s.dialect()
 	for name, value := range s.settings {
 		_, err := o.SetProperties(name + "=" + value)
 		require.NoError(s.t, err)

@@ -4,8 +4,11 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Map;
+import java.util.StringJoiner;
 
 /**
  * The loop of a driver for a real client. Each line of the standard input is a command, with its words split by spaces. The answer is
@@ -43,6 +46,14 @@ final class Commands {
     /** Splits a text into rows. An empty text has none. */
     static List<String> rows(String text) {
         return text.isEmpty() ? List.of() : List.of(text.split("\n"));
+    }
+
+    /** Writes properties as one word, in the form of a URL's query. */
+    static String query(Map<String, String> properties) {
+        StringJoiner word = new StringJoiner("&");
+        properties.forEach((name, value) ->
+            word.add(URLEncoder.encode(name, StandardCharsets.UTF_8) + "=" + URLEncoder.encode(value, StandardCharsets.UTF_8)));
+        return word.toString();
     }
 
     private static String describe(Throwable e) {

@@ -31,7 +31,8 @@ import org.apache.rocketmq.common.message.MessageExt;
  * push NAME NAMESRV GROUP TOPIC KIND MOST
  *                                     starts a consumer, KIND cluster or orderly, that fails on every message whose body begins with
  *                                     "bad"; MOST is how many retries it asks for, -1 for the default
- * seen NAME                           what it got so far. Rows: time in ms, topic, retries, body, message id
+ * seen NAME                           what it got so far. Rows: time in ms, topic, retries, body, message id, properties
+ * forward BODY TOPIC                  sends the message that a consumer got with that body again, to another topic
  * stop NAME                           stops it
  * tx NAME NAMESRV GROUP ANSWER        starts a transaction producer that answers checks with ANSWER: commit, rollback or unknown
  * half NAME TOPIC BODY OUTCOME        sends in a transaction whose local part has that outcome. Row: its offset message id
@@ -44,6 +45,7 @@ public final class SystemDriver {
     private static final Map<String, DefaultMQPushConsumer> CONSUMERS = new ConcurrentHashMap<>();
     private static final Map<String, TransactionMQProducer> PRODUCERS = new ConcurrentHashMap<>();
     private static final Map<String, ConcurrentLinkedQueue<String>> ROWS = new ConcurrentHashMap<>();
+    private static final Map<String, MessageExt> RECEIVED = new ConcurrentHashMap<>();
     private static DefaultMQProducer producer;
 
     private SystemDriver() {
@@ -70,6 +72,10 @@ public final class SystemDriver {
             case "seen":
             case "checked":
                 return new ArrayList<>(ROWS.get(w[1]));
+            case "forward":
+                MessageExt received = RECEIVED.get(w[1]);
+                received.setTopic(w[2]);
+                return List.of(id(producer.send(received)));
             case "stop":
                 CONSUMERS.remove(w[1]).shutdown();
                 return new ArrayList<>();
@@ -144,7 +150,9 @@ public final class SystemDriver {
 
     private static boolean bad(ConcurrentLinkedQueue<String> seen, MessageExt m) {
         String body = new String(m.getBody(), StandardCharsets.UTF_8);
-        seen.add(System.currentTimeMillis() + " " + m.getTopic() + " " + m.getReconsumeTimes() + " " + body + " " + m.getMsgId());
+        RECEIVED.put(body, m);
+        seen.add(System.currentTimeMillis() + " " + m.getTopic() + " " + m.getReconsumeTimes() + " " + body + " " + m.getMsgId() + " "
+            + Commands.query(m.getProperties()));
         return body.startsWith("bad");
     }
 
