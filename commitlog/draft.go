@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/message"
@@ -15,6 +16,7 @@ type draft struct {
 	size, seal  int // bytes of the record, and how many of them are for its seal
 	magic, crc  uint32
 	sysFlag     message.SysFlag
+	covered     *[]byte // a buffer for sealCRC, or nil
 
 	bornTime, storeTime, queueOffset, physicalOffset int64
 }
@@ -60,9 +62,18 @@ func (d *draft) put(b []byte) {
 	copy(b[p.properties:], m.Properties)
 	if d.seal > 0 {
 		putLead(b[:d.size], d.seal)
-		p.putSeal(b[:d.size], 0)
+		putSeal(b[:d.size], d.sealCRC(p, b[:d.size]))
 	}
 	be.PutUint64(h[:], uint64(d.size)<<32|uint64(d.magic))
+}
+
+// sealCRC returns the CRC for the seal of the draft's record.
+func (d *draft) sealCRC(p parts, record []byte) uint32 {
+	if d.covered == nil {
+		return p.crc(record)
+	}
+	*d.covered = p.appendCovered((*d.covered)[:0], record)
+	return crc32.Checksum(*d.covered, castagnoli)
 }
 
 // addSeal makes room for a seal, unless the record would then have more than limit bytes.

@@ -69,6 +69,7 @@ type Log struct {
 	closed   bool       // guarded by appendMu
 	sealed   bool       // guarded by appendMu: appends are refused
 	scratch  []byte     // guarded by appendMu: a record of Put that cannot be encoded in place
+	covered  []byte     // guarded by appendMu: what the seal of Put's record covers
 
 	awaited awaited
 	whole   wholeAppends

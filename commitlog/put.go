@@ -39,6 +39,7 @@ func (l *Log) put(d *draft, seq Sequence) error {
 	if err := l.makeRoom(d.size); err != nil {
 		return err
 	}
+	d.covered = &l.covered
 	d.storeTime, d.physicalOffset = l.opts.Now(), l.queue.Written()
 	if d.bornTime == bornWhenStored {
 		d.bornTime = d.storeTime

@@ -64,10 +64,12 @@ func (l *Log) ReadMany(places []Place, trust Trust, records []Record, views []ma
 	if trust == TrustAll {
 		good = fillUnchecked(places[:n], records[before:], views[first:])
 	} else {
-		_ = mappedfile.Guard("", func() error {
-			l.verifyMany(places[:n], trust, records[before:], views[first:], &good)
-			return nil
-		})
+		seals := sealChains.Get().(*sealChain)
+		good = l.verifyMany(places[:n], trust, seals, records[before:], views[first:])
+		if !seals.isSound() {
+			good = l.verifyMany(places[:n], trust, nil, records[before:], views[first:])
+		}
+		seals.release()
 	}
 	for _, v := range views[first+good:] {
 		v.Release()
@@ -118,9 +120,18 @@ const fetchAhead = 4 << 10
 // miss it.
 const pagesAhead = 8
 
-// verifyMany decodes records up to the first invalid one and counts them in good. It prefetches, because the records of
-// one queue are usually some KiB apart.
-func (l *Log) verifyMany(places []Place, trust Trust, records []Record, views []mappedfile.View, good *int) {
+// verifyMany decodes records up to the first invalid one, and returns their number. It leaves the sums of their seals to the chain,
+// unless that is nil.
+func (l *Log) verifyMany(places []Place, trust Trust, seals *sealChain, records []Record, views []mappedfile.View) (good int) {
+	_ = mappedfile.Guard("", func() error {
+		l.verifyEach(places, trust, seals, records, views, &good)
+		return nil
+	})
+	return good
+}
+
+// verifyEach is verifyMany inside its guard. It prefetches, because the records of one queue are usually some KiB apart.
+func (l *Log) verifyEach(places []Place, trust Trust, seals *sealChain, records []Record, views []mappedfile.View, good *int) {
 	check := trust == TrustNothing
 	var loaded byte
 	for _, v := range views[:min(pagesAhead, len(views))] {
@@ -137,8 +148,13 @@ func (l *Log) verifyMany(places []Place, trust Trust, records []Record, views []
 			}
 			ahead += fetch(views[asked].Bytes(), places[asked].Size, check)
 		}
-		if l.verify(&records[i], views[i].Bytes(), places[i].Offset, check) != nil {
+		r, b := &records[i], views[i].Bytes()
+		wrongBody, err := r.decodeChecked(b, check, seals != nil)
+		if err != nil || l.verifyDecoded(r, b, places[i].Offset, check, wrongBody) != nil {
 			break
+		}
+		if seals != nil && r.Seal == Sealed {
+			seals.add(r, b[:r.Size])
 		}
 		*good++
 		ahead -= fetchedOf(views[i].Bytes(), places[i].Size)
@@ -174,7 +190,11 @@ func fetch(b []byte, size int32, body bool) int {
 func (l *Log) decode(v mappedfile.View, offset int64) (r Record, err error) {
 	err = mappedfile.Guard(v.File(), func() error {
 		load(v, 0)
-		return l.verify(&r, v.Bytes(), offset, true)
+		wrongBody, err := r.decodeChecked(v.Bytes(), true, false)
+		if err != nil {
+			return err
+		}
+		return l.verifyDecoded(&r, v.Bytes(), offset, true, wrongBody)
 	})
 	if err != nil {
 		return Record{}, l.readError(v, offset, err)
@@ -182,17 +202,8 @@ func (l *Log) decode(v mappedfile.View, offset int64) (r Record, err error) {
 	return r, nil
 }
 
-// verify decodes the record at the start of b into r and checks that it belongs at offset. Unless check is set, the seal is
-// the only checksum that it tests.
-func (l *Log) verify(r *Record, b []byte, offset int64, check bool) error {
-	wrongBody, err := r.decodeChecked(b, check, false)
-	if err != nil {
-		return err
-	}
-	return l.verifyDecoded(r, b, offset, check, wrongBody)
-}
-
-// verifyDecoded is the rest of verify, after decoding and the check of the body.
+// verifyDecoded checks that r, decoded from the start of b, belongs at offset. Unless check is set, the seal is the only checksum that
+// it tests.
 func (l *Log) verifyDecoded(r *Record, b []byte, offset int64, check bool, wrongBody error) error {
 	if r.PhysicalOffset != offset {
 		return fmt.Errorf("%w: says %d, lies at %d", ErrPlace, r.PhysicalOffset, offset)

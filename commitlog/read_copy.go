@@ -36,7 +36,7 @@ func (l *Log) ReadCopy(offset int64) (r Record, own mappedfile.View, err error) 
 
 // moveTo points the slices of r into a copy of its stored bytes, before its seal is read.
 func (r *Record) moveTo(b []byte) {
-	p := r.parts()
+	p := r.partsBefore(len(b))
 	topicEnd := p.properties - 2
 	r.Body, r.Topic, r.Properties = b[p.body:p.bodyEnd:p.bodyEnd], b[topicEnd-len(r.Topic):topicEnd:topicEnd], b[p.properties:]
 }

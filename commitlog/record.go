@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net/netip"
 	"unsafe"
 
 	"github.com/rocketstore/rocketstore/message"
@@ -161,33 +162,44 @@ func (r *Record) decodeThroughBody(b []byte) (int, error) {
 		return 0, fmt.Errorf("%w: size %d, %d bytes left", ErrSize, r.Size, len(b))
 	}
 	b = b[:r.Size:r.Size]
-	r.BodyCRC = binary.BigEndian.Uint32(b[8:])
-	r.QueueID = int32(binary.BigEndian.Uint32(b[12:]))
-	r.Flag = int32(binary.BigEndian.Uint32(b[16:]))
-	r.QueueOffset = int64(binary.BigEndian.Uint64(b[posQueueOffset:]))
-	r.PhysicalOffset = int64(binary.BigEndian.Uint64(b[posPhysicalOffset:]))
-	r.SysFlag = message.SysFlag(binary.BigEndian.Uint32(b[posSysFlag:]))
-	r.BornTimestamp = int64(binary.BigEndian.Uint64(b[posBornTimestamp:]))
-	bornIPv6, storeIPv6 := r.SysFlag.Has(message.FlagBornHostIPv6), r.SysFlag.Has(message.FlagStoreHostIPv6)
-	if need := minSize(topicWidth, bornIPv6, storeIPv6); int(r.Size) < need {
-		return 0, fmt.Errorf("%w: size %d, at least %d for its hosts", ErrSize, r.Size, need)
+	h, be := (*[posBody]byte)(b), binary.BigEndian
+	r.BodyCRC = be.Uint32(h[posBodyCRC:])
+	r.QueueID = int32(be.Uint32(h[posQueueID:]))
+	r.Flag = int32(be.Uint32(h[posFlag:]))
+	r.QueueOffset = int64(be.Uint64(h[posQueueOffset:]))
+	r.PhysicalOffset = int64(be.Uint64(h[posPhysicalOffset:]))
+	r.SysFlag = message.SysFlag(be.Uint32(h[posSysFlag:]))
+	r.BornTimestamp = int64(be.Uint64(h[posBornTimestamp:]))
+	at := posBody
+	if r.SysFlag&ipv6Flags == 0 && len(b) >= fixedSize-1+topicWidth { // the usual case has fixed positions, which is much faster
+		r.BornHost, r.StoreHost = ipv4Host([8]byte(h[posBornHost:])), ipv4Host([8]byte(h[posStoreTimestamp+8:]))
+		r.StoreTimestamp = int64(be.Uint64(h[posStoreTimestamp:]))
+	} else {
+		bornIPv6, storeIPv6 := r.SysFlag.Has(message.FlagBornHostIPv6), r.SysFlag.Has(message.FlagStoreHostIPv6)
+		if need := minSize(topicWidth, bornIPv6, storeIPv6); int(r.Size) < need {
+			return 0, fmt.Errorf("%w: size %d, at least %d for its hosts", ErrSize, r.Size, need)
+		}
+		r.BornHost, _ = message.DecodeHost(b[posBornHost:], bornIPv6)
+		at = posBornHost + r.BornHost.Size()
+		r.StoreTimestamp = int64(be.Uint64(b[at:]))
+		r.StoreHost, _ = message.DecodeHost(b[at+8:], storeIPv6)
+		at += 8 + r.StoreHost.Size() + 16
 	}
-	at := posBornHost
-	r.BornHost, _ = message.DecodeHost(b[at:], bornIPv6)
-	at += r.BornHost.Size()
-	r.StoreTimestamp = int64(binary.BigEndian.Uint64(b[at:]))
-	at += 8
-	r.StoreHost, _ = message.DecodeHost(b[at:], storeIPv6)
-	at += r.StoreHost.Size()
-	r.ReconsumeTimes = int32(binary.BigEndian.Uint32(b[at:]))
-	r.PreparedTransactionOffset = int64(binary.BigEndian.Uint64(b[at+4:]))
-	n := int64(int32(binary.BigEndian.Uint32(b[at+12:])))
-	at += 16
+	rest := (*[16]byte)(b[at-16:])
+	r.ReconsumeTimes = int32(be.Uint32(rest[0:]))
+	r.PreparedTransactionOffset = int64(be.Uint64(rest[4:]))
+	n := int64(int32(be.Uint32(rest[12:])))
 	if n < 0 || n > int64(len(b)-at-topicWidth-2) {
 		return 0, fmt.Errorf("%w: size %d, body length %d", ErrSize, r.Size, n)
 	}
 	r.Body = b[at : at+int(n) : at+int(n)]
 	return at + int(n), nil
+}
+
+const ipv6Flags = message.FlagBornHostIPv6 | message.FlagStoreHostIPv6
+
+func ipv4Host(b [8]byte) message.Host {
+	return message.Host{Addr: netip.AddrFrom4([4]byte(b[:])), Port: int32(binary.BigEndian.Uint32(b[4:]))}
 }
 
 // decodeTail decodes the topic and the properties, which start at position at.

@@ -20,7 +20,7 @@ import (
 // The place follows from the physical offset alone. The sum is a CRC-32C. formats.md has the details.
 //
 // RocketMQ writes to the same log, and nothing outside a record says that it has a seal. So a damaged seal must still look like one,
-// and nothing else may. One changed byte leaves either the place or the sum as expected, and each has 36 bits. judgeSeal has the rule.
+// and nothing else may. One changed byte leaves either the place or the sum as expected, and each has 36 bits. judgeItem has the rule.
 
 // SealSize is the length of a seal in bytes. A separator may precede it.
 const SealSize = 1 + 2*sealDigits + 1
@@ -60,9 +60,6 @@ const (
 	allDigits  = 1<<(8*sealDigits) - 1
 	zeroDigits = 0x303030303030
 
-	// mostWrongDigits is how many of the 12 digits may differ in an item that counts as a damaged seal, whatever surrounds it.
-	mostWrongDigits = 2
-
 	// reservedSeal follows the lead until the place is known.
 	reservedSeal = "oooooooooooo\x02"
 )
@@ -77,16 +74,16 @@ func digitsOf(n uint64) uint64 {
 	return n + zeroDigits
 }
 
+// numberOf undoes digitsOf for the values of six digits.
+func numberOf(n uint64) uint64 {
+	n = n&0x003F003F_003F003F | n&0x3F003F00_3F003F00>>2
+	n = n&0x00000FFF_00000FFF | n&0x0FFF0000_0FFF0000>>4
+	return n&0xFFFFFF | n>>32<<24
+}
+
 // placeDigits mixes the offset, so that the seals of two neighbours have no more in common than any others.
 func placeDigits(physicalOffset int64) uint64 {
 	return digitsOf(uint64(physicalOffset+1) * 0x9E3779B97F4A7C15 >> 28)
-}
-
-// wrongDigits counts the bytes in which two sets of digits differ.
-func wrongDigits(a, b uint64) int {
-	const low, top = 0x7F7F7F7F7F7F7F7F, 0x8080808080808080
-	x := a ^ b
-	return bits.OnesCount64((x | (x&low + low)) & top)
 }
 
 // parts are positions in a record.
@@ -94,7 +91,7 @@ type parts struct{ body, bodyEnd, properties int }
 
 // partsOf reads the lengths of a record that is known to be valid.
 func partsOf(record []byte) (p parts) {
-	hosts := message.SysFlag(binary.BigEndian.Uint32(record[posSysFlag:])) & (message.FlagBornHostIPv6 | message.FlagStoreHostIPv6)
+	hosts := message.SysFlag(binary.BigEndian.Uint32(record[posSysFlag:])) & ipv6Flags
 	p.body = posBody + ipv6Extra*bits.OnesCount32(uint32(hosts))
 	p.bodyEnd = p.body + int(binary.BigEndian.Uint32(record[p.body-4:]))
 	topicEnd := p.bodyEnd + 1 + int(record[p.bodyEnd])
@@ -105,16 +102,39 @@ func partsOf(record []byte) (p parts) {
 	return p
 }
 
-// sumDigits returns the sum of a record whose seal has the lead. It leaves out the separator before the seal, so that a change of
-// that byte spoils only one sign of a seal. The size and the magic need no sum, because the other lengths must fit them.
-func (p parts) sumDigits(record []byte, lead byte) uint64 {
-	end := max(len(record)-SealSize-1, p.properties)
-	sum := uint64(crc32.Update(crc32.Update(0, castagnoli, record[posBodyCRC:p.body]), castagnoli, record[p.bodyEnd:end]))
-	if lead == addedLead {
-		sum |= 1 << 32
-	}
-	return digitsOf(sum)
+// covered returns the bytes that the CRC of a seal covers. They leave out the separator before the seal, so that a change of that
+// byte spoils only one sign of a seal. The size and the magic need no CRC, because the other lengths must fit them.
+func (p parts) covered(record []byte) (head, tail []byte) {
+	return record[posBodyCRC:p.body], record[p.bodyEnd:max(len(record)-SealSize-1, p.properties)]
 }
+
+// crc returns the CRC for the seal of a record.
+func (p parts) crc(record []byte) uint32 {
+	head, tail := p.covered(record)
+	return crc32.Update(crc32.Update(0, castagnoli, head), castagnoli, tail)
+}
+
+// appendCovered appends the covered bytes to b. One call of the CRC on such a copy is faster than two on the record.
+func (p parts) appendCovered(b, record []byte) []byte {
+	head, tail := p.covered(record)
+	return append(append(b, head...), tail...)
+}
+
+// sumOf returns the number in a seal that has a CRC and a lead.
+func sumOf(crc uint32, lead byte) uint64 {
+	if lead == addedLead {
+		return uint64(crc) | 1<<32
+	}
+	return uint64(crc)
+}
+
+// item is the last bytes of a record.
+type item [SealSize]byte
+
+func lastItem(b []byte) *item { return (*item)(b[len(b)-SealSize:]) }
+
+func (i *item) place() uint64 { return binary.LittleEndian.Uint64(i[1:]) & allDigits }
+func (i *item) sum() uint64   { return binary.LittleEndian.Uint64(i[sealDigits:]) >> 8 & allDigits }
 
 // sealSize returns the bytes that a seal adds to some properties, or 0 if they have no room.
 func sealSize[T ~string | ~[]byte](properties T) int {
@@ -144,8 +164,8 @@ func framedSize(stored []byte) int {
 }
 
 // hasDigits reports whether an item has twelve digits between its ends. No property has, because 01 is none.
-func hasDigits(item *[SealSize]byte) bool {
-	for _, c := range item[1 : SealSize-1] {
+func (i *item) hasDigits() bool {
+	for _, c := range i[1 : SealSize-1] {
 		if c-'0' >= 64 {
 			return false
 		}
@@ -167,50 +187,9 @@ func endsWithBareItem[T ~string | ~[]byte](stored T) bool {
 	return true
 }
 
-// readSeal sets r.Seal, and takes the seal out of r.Properties. If the record is trusted, the right place is enough.
-func (r *Record) readSeal(record []byte, trusted bool) {
-	r.Seal = Unsealed
-	if len(r.Properties) < SealSize {
-		return
-	}
-	size := framedSize(r.Properties)
-	r.Seal = r.judgeSeal(record, size > 0, trusted)
-	if r.Seal == Sealed || r.Seal == SealCopied {
-		end := len(r.Properties) - size
-		r.Properties = r.Properties[:end:end]
-	}
-}
-
-// judgeSeal compares the last bytes of the properties with the seal that the record should have. They are a damaged seal if
-//   - at most mostWrongDigits of their digits are wrong; or
-//   - they are an item that is no property, and that has the right place or ends with a zero, as after a lost write.
-func (r *Record) judgeSeal(record []byte, isFramed, trusted bool) Seal {
-	item := (*[SealSize]byte)(r.Properties[len(r.Properties)-SealSize:])
-	wrongInPlace := wrongDigits(binary.LittleEndian.Uint64(item[1:])&allDigits, placeDigits(r.PhysicalOffset))
-	if trusted && isFramed && wrongInPlace == 0 {
-		return Sealed
-	}
-	if wrongInPlace <= mostWrongDigits {
-		sum := binary.LittleEndian.Uint64(item[sealDigits:]) >> 8 & allDigits
-		switch wrong := wrongInPlace + wrongDigits(sum, r.parts().sumDigits(record, item[0])); {
-		case wrong == 0 && isFramed:
-			return Sealed
-		case wrong <= mostWrongDigits:
-			return SealBroken
-		}
-	}
-	switch {
-	case (wrongInPlace == 0 || item[SealSize-1] == 0) && endsWithBareItem(r.Properties):
-		return SealBroken
-	case isFramed && hasDigits(item):
-		return SealCopied
-	}
-	return Unsealed
-}
-
-// parts returns the positions in a record whose Properties still have the seal.
-func (r *Record) parts() (p parts) {
-	p.properties = int(r.Size) - len(r.Properties)
+// partsBefore returns the positions in a decoded record, whose Properties end at a position.
+func (r *Record) partsBefore(end int) (p parts) {
+	p.properties = end - len(r.Properties)
 	p.bodyEnd = p.properties - 2 - len(r.Topic) - r.topicWidth()
 	p.body = p.bodyEnd - len(r.Body)
 	return p
@@ -236,13 +215,13 @@ func putLead(record []byte, size int) {
 	}
 }
 
-// putSeal writes what follows the lead. Any bits of spoiled make the sum wrong.
-func (p parts) putSeal(record []byte, spoiled uint64) {
-	item := (*[SealSize]byte)(record[len(record)-SealSize:])
+// putSeal writes what follows the lead.
+func putSeal(record []byte, crc uint32) {
+	seal := lastItem(record)
 	place := placeDigits(int64(binary.BigEndian.Uint64(record[posPhysicalOffset:])))
-	sum := p.sumDigits(record, item[0]) ^ spoiled
-	binary.LittleEndian.PutUint64(item[1:], place)
-	binary.LittleEndian.PutUint64(item[sealDigits:], place>>40|sum<<8|separator<<56)
+	sum := digitsOf(sumOf(crc, seal[0]))
+	binary.LittleEndian.PutUint64(seal[1:], place)
+	binary.LittleEndian.PutUint64(seal[sealDigits:], place>>40|sum<<8|separator<<56)
 }
 
 // fillSeal fills in or renews the seal of a whole record that has got its place. In a record without a seal, an item of the
@@ -250,12 +229,12 @@ func (p parts) putSeal(record []byte, spoiled uint64) {
 func fillSeal(record []byte) {
 	p := partsOf(record)
 	switch stored := record[p.properties:]; {
-	case framedSize(stored) > 0 && hasDigits((*[SealSize]byte)(stored[len(stored)-SealSize:])):
-		p.putSeal(record, 0)
+	case framedSize(stored) > 0 && lastItem(stored).hasDigits():
+		putSeal(record, p.crc(record))
 	case endsWithBareItem(stored):
 		if r, _ := Decode(record); r.Seal == SealBroken {
 			putLead(record, SealSize)
-			p.putSeal(record, 0)
+			putSeal(record, p.crc(record))
 		}
 	}
 }
@@ -281,7 +260,7 @@ func Reseal(record []byte, was Seal) {
 	switch was {
 	case Unsealed:
 	case Sealed, SealCopied:
-		partsOf(record).putSeal(record, 0)
+		putSeal(record, partsOf(record).crc(record))
 	case SealBroken:
 		p := partsOf(record)
 		if len(record)-p.properties < SealSize {
@@ -291,7 +270,7 @@ func Reseal(record []byte, was Seal) {
 			record[at-1] = separator
 		}
 		putLead(record, SealSize)
-		p.putSeal(record, 1)
+		putSeal(record, p.crc(record)^1)
 	}
 }
 

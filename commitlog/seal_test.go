@@ -6,6 +6,8 @@ import (
 	"hash/crc32"
 	"math"
 	"math/rand/v2"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -84,6 +87,45 @@ func TestAnyChangedByteOfASealedRecordIsNoticed(t *testing.T) {
 					t.Fatalf("byte %d of %q, changed by %#x", at, b[:r.Size], change)
 				}
 				b[at] ^= byte(change)
+			}
+		}
+	}
+}
+
+// ReadMany checks all seals at once.
+func TestAReadOfManyRecordsEndsBeforeAnyChangedByte(t *testing.T) {
+	fsys := memfs.New()
+	log, err := commitlog.Open(fsys, &commitlog.Options{SegmentSize: 1 << 14})
+	require.NoError(t, err)
+	defer log.Close()
+	var places []commitlog.Place
+	for _, r := range sealedSamples(t) {
+		at, err := log.Append(t.Context(), r.AppendTo(nil), nil, false)
+		require.NoError(t, err)
+		places = append(places, commitlog.Place{Offset: at.PhysicalOffset, Size: r.Size})
+	}
+	read := func() int {
+		records, views := log.ReadMany(places, commitlog.TrustNothing, nil, nil)
+		for _, v := range slices.Backward(views) {
+			v.Release()
+		}
+		return len(records)
+	}
+	require.Equal(t, len(places), read())
+	f, err := fsys.OpenFile("commitlog/"+mappedfile.SegmentName(0), os.O_RDWR, 0)
+	require.NoError(t, err)
+	defer f.Close()
+	for i, p := range places {
+		for at := p.Offset; at < p.Offset+int64(p.Size); at++ {
+			var b [1]byte
+			_, err := f.ReadAt(b[:], at)
+			require.NoError(t, err)
+			for _, change := range []byte{1, 2, 4, 8, 16, 32, 64, 128, 255, 0} {
+				_, err := f.WriteAt([]byte{b[0] ^ change}, at)
+				require.NoError(t, err)
+				if change != 0 && read() != i {
+					t.Fatalf("byte %d of record %d, changed by %#x", at-p.Offset, i, change)
+				}
 			}
 		}
 	}

@@ -18,7 +18,7 @@ func isStale(record []byte, stored, computed uint32) bool {
 	if err != nil || stored > math.MaxInt32 || !isCopy(&r) {
 		return false
 	}
-	return !differsInOneDigit(stored, computed) && !r.parts().oneBitExplains(len(record)-PropertyCRCSize, stored^computed)
+	return !differsInOneDigit(stored, computed) && !r.partsBefore(len(record)).oneBitExplains(len(record)-PropertyCRCSize, stored^computed)
 }
 
 // isCopy reports whether a record has a trace of a retry, of a wait, or of a client that has received it.
