@@ -11,6 +11,7 @@ import (
 	"testing/fstest"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -96,14 +97,17 @@ func (w *world) readAllNextTime(choice recovery.OnDamage) {
 	w.model.onDamage = choice
 }
 
-// damage changes a byte of a record's body, or zeroes the whole record.
+// damage changes a byte that a checksum of a record covers, or zeroes the whole record.
 func (w *world) damage(r *record) {
 	at := r.PhysicalOffset % w.shape.SegmentSize
 	name := path.Join(derive.CommitLogDir, mappedfile.SegmentName(r.PhysicalOffset-at))
 	b := readFile(w.disk.power, name)
-	end := int(at) + int(r.Size) - len(r.Properties) - len(r.Topic) - 3 // of the body
+	end, covered := int(at)+r.PropertiesAt()-len(r.Topic)-3, len(r.Body)
+	if r.Seal == commitlog.Sealed {
+		end, covered = int(at)+int(r.Size), int(r.Size)
+	}
 	if len(r.Body) > 0 && w.oneIn(2) {
-		b[end-1-w.rng.IntN(len(r.Body))] ^= 0x40
+		b[end-1-w.rng.IntN(covered)] ^= 0x40
 	} else {
 		clear(b[at:][:r.Size])
 	}

@@ -44,7 +44,7 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 	plausibleCRC := stored == computed || in.condition == sound && stored <= math.MaxInt32
 	signed = signed && plausibleCRC // torn digits stay
 	keep := "\x00"                  // zeros in properties show a torn write
-	if signed {
+	if signed || r.Seal == commitlog.Sealed {
 		keep = ""
 	}
 	var err error
