@@ -155,9 +155,11 @@ func TestSwapListsAMessageWhoseQueueOffsetAnotherRecordTakes(t *testing.T) {
 		want           string
 	}{{1, 3, "queue offset 3, the next one is 4"}, {4, 0, "queue offset 4, the next one is 5"}} {
 		s, made := openTiny(t).add("A", 5, ""), filepath.Join(golden.TempDir(t), "new")
+		r, err := s.Message(t.Context(), "A", 0, int64(tt.record))
+		require.NoError(t, err)
 		s.stop()
-		s.poke(s.at[tt.record]+27, tt.claims)
-		hideDamage(t, s.dir, s.at[tt.record])
+		r.QueueOffset = int64(tt.claims)
+		s.poke(r.PhysicalOffset, r.AppendTo(nil)...) // with a new seal, so that nothing shows the change
 		output(t, cli.StatusFindings, "rebuild", s.dir, "--to", made)
 		require.Regexp(t, "lost +A/0: "+tt.want, output(t, 0, "swap", s.dir, "--from", made))
 	}
