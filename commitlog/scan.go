@@ -41,8 +41,8 @@ type Scanner struct {
 	// CheckCRC treats a wrong body CRC or a broken seal as damage. Record still returns such a record, and Resume continues after it.
 	CheckCRC bool
 	// CheckTorn treats a zeroed 512-byte sector in the topic or properties as damage. A power cut can leave one, and the
-	// body's CRC does not cover those fields. A seal or a matching CRC property proves the zeros legal. Use it only after an unclean
-	// stop, because the properties of other records may hold zeros too.
+	// body's CRC does not cover those fields. A seal or a matching CRC property proves the zeros legal. Use it only after an
+	// unclean stop, because the properties of other records may hold zeros too.
 	CheckTorn bool
 
 	trustsSeals bool // see Reader.TrustOwn

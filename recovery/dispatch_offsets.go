@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 )
 
-// No checksum covers the queue offset of a record. A wrong one must not hide the other messages of the queue.
+// No checksum covers the queue offset of an unsealed record. A wrong one must not hide the other messages of the queue.
 
 // putAtEnd appends a unit with an implausible queue offset, so that its message can be read. RocketMQ does the same.
 func (s *queueSink) putAtEnd(q *consumequeue.Queue, p derive.Placement) error {

@@ -201,7 +201,7 @@ func (p *queuePlanner) planRebuild(pl *queuePlan, sp *span, found int64) error {
 }
 
 // hasRoomBefore reports whether the log has room for the records from the first walked one to that of the queue's first unit.
-// Otherwise the walked record states a wrong queue offset, which no checksum covers.
+// Otherwise the walked record states a wrong queue offset, which only a seal would show.
 func hasRoomBefore(q *consumequeue.Queue, sp *span) bool {
 	first, _ := q.Bounds()
 	u, err := q.Get(first)

@@ -90,7 +90,7 @@ func (p *queuePlanner) mayBeTornFiller(at int64, u consumequeue.Unit) bool {
 }
 
 // isDangling reports whether a unit points into the log but not at a message. A unit whose record claims another queue or
-// offset stays, because no checksum covers those fields.
+// offset stays, because only a seal covers those fields.
 func (p *Parts) isDangling(u consumequeue.Unit) bool {
 	if !u.Valid() {
 		return true

@@ -39,7 +39,7 @@ func (r *restart) merge(next restart) {
 }
 
 // findRecreated finds the queues of recreated topics, and removes the records of the deleted topics from their spans.
-// No checksum covers a queue offset, so an existing queue must confirm the restart with its first unit.
+// Only a seal covers a queue offset, so an existing queue must confirm the restart with its first unit.
 func (p *queuePlanner) findRecreated() {
 	p.d.recreated = make(map[names.Queue]int64)
 	for k, sp := range p.w.queues {

@@ -66,7 +66,7 @@ import (
 //
 // # Checksums
 //
-// A record's CRC covers only its body. So [state.advance] keeps a running checksum of each segment ([segmentSums]). It sums the
+// A record may lack a seal, and a blank has no checksum. So [state.advance] keeps a running checksum of each segment ([segmentSums]). It sums the
 // entries, which are the majority's version, so members need not vote on the result. [Member.copyLog] checks the snapshot's last
 // segment at each start, and every segment that it copies. [Member.scrub] checks in the background. A wrong segment is
 // repaired from the other members. If copyLog cannot repair it, it cuts the log there and copies the rest again.

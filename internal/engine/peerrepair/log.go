@@ -138,7 +138,7 @@ func (l Log) Apply(patches []Patch, write func(b []byte, offset int64) error) (k
 }
 
 // withoutMagic returns the patch with zeros for the magic of each record that changes. That version is written first:
-// the CRC covers only the body, so a reader would take a record with half of its properties for sound.
+// without a seal, a reader would take a record with half of its properties for sound.
 func (p Patch) withoutMagic(old []byte) Patch {
 	const magicStart, magicEnd = 4, 8
 	b := bytes.Clone(p.Bytes)

@@ -104,7 +104,7 @@ func (rd *Reader) Read(offset int64) (commitlog.Record, mappedfile.View, error) 
 	return r, v, err
 }
 
-// ReadExpected is Read for a caller that knows something about the record. That shows damage which no CRC covers.
+// ReadExpected is Read for a caller that knows something about the record. That shows damage in a record without a seal.
 // It may be the caller who is wrong, so the record is returned even if it stays unexpected.
 func (rd *Reader) ReadExpected(offset int64, expected func(commitlog.Record) bool) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.Read(offset)

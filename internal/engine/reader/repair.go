@@ -244,7 +244,7 @@ func (rd *Reader) RepairBounds(next map[string]map[int32]int64, hasSavedEnd func
 }
 
 // RepairDelayed repairs a delayed message that looks due, and returns its unit. Damage may have changed its delivery time or
-// its destination, which no CRC covers.
+// its destination, which only a seal would cover.
 func (rd *Reader) RepairDelayed(q *consumequeue.Queue, at int64, u consumequeue.Unit) (consumequeue.Unit, error) {
 	m := rd.repairer
 	if m == nil {

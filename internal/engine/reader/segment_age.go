@@ -72,7 +72,7 @@ func (a *SegmentAges) summarize(start int64, s *ages.Summary) error {
 		defer v.Release()
 		err = mappedfile.Guard(v.File(), func() error {
 			scan := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
-			scan.CheckCRC = false // the CRC does not cover the time
+			scan.CheckCRC = false // the body's CRC does not cover the time
 			if len(v.Bytes()) > readWhole {
 				written := a.written(start, v.Bytes())
 				v.Load(max(0, len(written)-2*probeSize), 2*probeSize, nil) // a page fault would read far more
@@ -111,7 +111,11 @@ func (a *SegmentAges) written(start int64, segment []byte) []byte {
 func addRecords(scan *commitlog.Scanner, s *ages.Summary) {
 	for {
 		for scan.Next() {
-			s.Add(scan.Record().StoreTimestamp)
+			if r := scan.Record(); r.Seal == commitlog.SealBroken {
+				s.AddUnreadable()
+			} else {
+				s.Add(r.StoreTimestamp)
+			}
 		}
 		if scan.Err() == nil && scan.Ending() != commitlog.EndZeros {
 			return

@@ -49,6 +49,11 @@ func (rd *Reader) Times(q *consumequeue.Queue, c ages.Clock) ages.Series {
 // storeTime returns the store time of the record that a unit points to, in ms.
 func (rd *Reader) storeTime(u consumequeue.Unit) (int64, error) {
 	h, err := rd.Peek(u.PhysicalOffset)
+	if err == nil { // a wrong time would misplace a reset, or age younger messages
+		if broken := rd.log.CheckSeal(u.PhysicalOffset); errors.Is(broken, commitlog.ErrSeal) {
+			err = broken
+		}
+	}
 	if rd.repairer != nil && isDamage(err) {
 		r, v, err := rd.Read(u.PhysicalOffset)
 		v.Release()
@@ -146,7 +151,7 @@ func (l logTimes) last(start int64, segment []byte) int64 {
 // unit points to it.
 func (l logTimes) queued(offset int64, b []byte) (time int64, ok bool) {
 	r, err := commitlog.Decode(b)
-	if err != nil {
+	if err != nil || r.Seal == commitlog.SealBroken {
 		return 0, false
 	}
 	q := l.queues.LookupBytes(r.Topic, r.QueueID)

@@ -13,7 +13,7 @@ import (
 const knownFlags = message.FlagCompressed | message.FlagMultiTags | message.FlagRollback | message.FlagBornHostIPv6 | message.FlagStoreHostIPv6 |
 	message.FlagNeedUnwrap | message.FlagInnerBatch | message.FlagZLIB | 0x400 // the third compression bit
 
-// checkFields reports impossible values in a record's header. No checksum covers the header, so they are the only sign
+// checkFields reports impossible values in a record's header. Without a seal, they are the only sign
 // of damage there.
 func checkFields(r *read.LogRecord, out *reporter) {
 	if r.QueueOffset|r.PreparedTransactionOffset|r.StoreTimestamp >= 0 && r.QueueID|r.ReconsumeTimes >= 0 &&

@@ -23,7 +23,7 @@ const (
 	BrokenBatch Kind = "broken batch"
 	// BadBatchRecord: the head or the trailer of an atomic batch cannot be decoded.
 	BadBatchRecord Kind = "invalid head or note of a batch"
-	// WrongField: an impossible value in a record's header, which no checksum covers.
+	// WrongField: an impossible value in a record's header that no broken seal explains.
 	WrongField Kind = "impossible field in a record"
 	// WrongUnit: a queue unit points to the wrong record or to none.
 	WrongUnit Kind = "queue unit does not match its record"

@@ -7,7 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
-// No checksum covers the queue offset of a record. An offset far past the end of its queue would fill the disk with
+// No checksum covers the queue offset of an unsealed record. An offset far past the end of its queue would fill the disk with
 // fillers, so it is accepted only if the log has room for the records in between.
 const (
 	// MaxFillerRun is the largest accepted number of missing queue offsets.

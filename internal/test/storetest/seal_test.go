@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -121,6 +122,23 @@ func TestEachWayToReadReportsAChangedHeader(t *testing.T) {
 			}
 			return true
 		})
+	})
+}
+
+func TestAChangedStoreTimeMisleadsNoSearch(t *testing.T) {
+	inDepot(t, func(*rocketstore.Options) {}, func(d *depot) {
+		for range 200 {
+			d.put(&message.Message{Topic: "T"})
+			time.Sleep(time.Second)
+		}
+		records := d.records()
+		for _, r := range slices.Backward(records[3:]) {
+			const inStoreTime = 56 + 3 // its bit 2 is worth 199 days
+			flipBit(t, d.disk, "commitlog/"+mappedfile.SegmentName(0), r.PhysicalOffset+inStoreTime)
+			at, err := d.OffsetAt(d.Context(), "T", 0, records[2].StoreTimestamp)
+			require.NoError(d, err)
+			require.EqualValues(d, 2, at)
+		}
 	})
 }
 

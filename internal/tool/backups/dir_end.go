@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
-// writeTime is how long a broker gets to finish a record that looks whole. Its properties have no checksum.
+// writeTime is how long a broker gets to finish a record that looks whole. Its properties may have no checksum.
 const writeTime = 50 * time.Millisecond
 
 // End implements offsite.Store. It finds the end, waits, and syncs the files. The uploader then reads the bytes again.
