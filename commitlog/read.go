@@ -236,7 +236,7 @@ type Header struct {
 // storeTimeToPrepared is the distance between those two fields: the time, an IPv4 host with port, and the reconsume count.
 const storeTimeToPrepared = 8 + 8 + 4
 
-// Peek reads the fixed fields of the record at offset. It checks the record's physical offset, but no checksum; see [Log.CheckSeal].
+// Peek reads the fixed fields of the record at offset. It checks the record's physical offset, but no CRC.
 func (l *Log) Peek(offset int64) (Header, error) {
 	v, err := l.queue.ViewFrom(offset)
 	if err != nil {
@@ -273,33 +273,6 @@ func (l *Log) Peek(offset int64) (Header, error) {
 		err = &mappedfile.CorruptError{File: v.File(), Offset: offset % l.opts.SegmentSize, Err: ErrPlace}
 	}
 	return h, err
-}
-
-// CheckSeal returns a [*mappedfile.CorruptError] if the record at offset has wrong lengths or a broken seal. It does not read the
-// body, so it suits a caller that has to rely on a [Header].
-func (l *Log) CheckSeal(offset int64) error {
-	v, err := l.queue.ViewFrom(offset)
-	if err != nil {
-		return err
-	}
-	defer v.Release()
-	v.Load(0, longestHeader, nil)
-	err = mappedfile.Guard(v.File(), func() error {
-		var r Record
-		bodyEnd, err := r.decodeThroughBody(v.Bytes())
-		if err != nil {
-			return err
-		}
-		v.Load(bodyEnd, int(r.Size)-bodyEnd, nil)
-		if r, err = Decode(v.Bytes()); err == nil && r.Seal == SealBroken {
-			return ErrSeal
-		}
-		return err
-	})
-	if err != nil {
-		return l.readError(v, offset, err)
-	}
-	return nil
 }
 
 // Reader reads a log forward across segments, while appends continue. It is not safe for concurrent use. Call Close when

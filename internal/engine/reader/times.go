@@ -49,11 +49,6 @@ func (rd *Reader) Times(q *consumequeue.Queue, c ages.Clock) ages.Series {
 // storeTime returns the store time of the record that a unit points to, in ms.
 func (rd *Reader) storeTime(u consumequeue.Unit) (int64, error) {
 	h, err := rd.Peek(u.PhysicalOffset)
-	if err == nil { // a wrong time would misplace a reset, or age younger messages
-		if broken := rd.log.CheckSeal(u.PhysicalOffset); errors.Is(broken, commitlog.ErrSeal) {
-			err = broken
-		}
-	}
 	if rd.repairer != nil && isDamage(err) {
 		r, v, err := rd.Read(u.PhysicalOffset)
 		v.Release()

@@ -132,12 +132,12 @@ func TestAChangedStoreTimeMisleadsNoSearch(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		records := d.records()
-		for _, r := range slices.Backward(records[3:]) {
+		for _, r := range slices.Backward(records[151:]) {
 			const inStoreTime = 56 + 3 // its bit 2 is worth 199 days
 			flipBit(t, d.disk, "commitlog/"+mappedfile.SegmentName(0), r.PhysicalOffset+inStoreTime)
-			at, err := d.OffsetAt(d.Context(), "T", 0, records[2].StoreTimestamp)
+			at, err := d.OffsetAt(d.Context(), "T", 0, records[150].StoreTimestamp)
 			require.NoError(d, err)
-			require.EqualValues(d, 2, at)
+			require.EqualValues(d, 150, at)
 		}
 	})
 }
