@@ -57,6 +57,7 @@ func compareWithRealServers(t *testing.T, script string, check func(*testing.T, 
 			opts := broker.Options{Name: "broker-a", Port: 10921, NameServers: []string{ns.addr}, Dir: t.TempDir(), ACL: true, ACLFile: loopbackACL(t)}
 			opts.Store.Dialect, opts.Store.Retention.MaxAge = l.version[:3], 72*time.Hour
 			opts.Store.Sync = rocketstore.SyncInterval // the default of the real broker
+			opts.Store.NoSeal = true                   // the tools print sizes and offsets
 			startOurBroker(t, opts)
 
 			var want, got []toolOutput
