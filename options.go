@@ -60,7 +60,8 @@ type Options struct {
 	NoIndex bool
 	// MaxMessageSize limits new messages, in bytes. Default: the dialect's.
 	MaxMessageSize int32
-	// NoSeal writes the very bytes that RocketMQ writes. Only the body of a new record then has a checksum; see [commitlog.Seal].
+	// NoSeal writes the very bytes that RocketMQ's store writes for a message. Only the body of a new record then has a checksum;
+	// see [commitlog.Seal]. The store does not remember it.
 	NoSeal bool
 	// RecordCRC gives each new record RocketMQ's checksum of all its bytes instead of a seal, for brokers that require it. Clients
 	// see it as a property. A store that has used it keeps it without this option. Java: enabledAppendPropCRC.

@@ -63,8 +63,8 @@ type BackupStats struct {
 	Failures int64
 	// Missed counts the bytes of the log that were found deleted before their upload, since Open.
 	Missed int64
-	// Incomplete reports that bytes were missed, that the bucket has lost some that the store no longer has, or that
-	// the store's tiered storage was not found.
+	// Incomplete reports that bytes were missed, that the bucket has lost some that the store no longer has, that a record was
+	// damaged before its upload, or that the store's tiered storage was not found.
 	Incomplete bool
 	// Warning says what is wrong: a failure, a lag of six intervals and at least a minute, an incomplete backup, or another writer.
 	// For a day, it also reports a log that has gone back or changed since its upload, or an emptied bucket. It is empty if all is well.

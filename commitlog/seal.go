@@ -46,7 +46,7 @@ var ErrSeal error = sealError{}
 type sealError struct{}
 
 func (sealError) Error() string {
-	return "the seal does not match, so the header, the topic or the properties are damaged"
+	return "the seal does not match, so something other than the body is damaged"
 }
 
 func (sealError) Is(target error) bool { return target == ErrCRC }

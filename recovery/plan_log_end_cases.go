@@ -1,8 +1,10 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -134,6 +136,12 @@ func (p *logPlanner) refuseMissing(o *observations) {
 	if o.sizeUnsure {
 		choice.Size, choice.Bytes = "SegmentSize", derive.GuessSize(last.Start, last.Length, derive.DefaultLogSize, 1)
 		guess = fmt.Sprintf(" (a guess, because this one file of %d bytes does not show the broker's size)", last.Length)
+	}
+	if o.damage != nil && errors.Is(o.damage, commitlog.ErrCRC) { // all its bytes are there
+		p.d.Refused = refuse(kinds.Missing, o.damage.File, o.damage.Offset,
+			"the record at %d is damaged (%v) and ends the log, but %s%s; nothing was changed: copy this file again, or %v to continue without these messages",
+			p.w.end, o.damage.Err, o.whyLonger, p.queues.missingText(), choice)
+		return
 	}
 	p.d.Refused = refuse(kinds.Missing, last.Name, max(0, p.w.end-last.Start),
 		"the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -96,6 +97,7 @@ func TestNoVerbPassesOnAChangedHeaderAsSound(t *testing.T) {
 		{"cat", s.dir},
 		{"get", s.dir, "--topic", "A", "--key", "pay"},
 		{"export", s.dir},
+		{"backup", s.dir, url},
 		{"convert", s.dir, "--to", filepath.Join(made, "converted")},
 		{"rebuild", s.dir, "--to", filepath.Join(made, "rebuilt")},
 	} {
@@ -103,9 +105,17 @@ func TestNoVerbPassesOnAChangedHeaderAsSound(t *testing.T) {
 		require.NotEqual(t, cli.StatusFine, status, args)
 		require.Regexp(t, "(?i)seal|damage|CRC", out+errOut, args)
 	}
-	call(t, "backup", s.dir, url)
 	status, _, _ := call(t, "cat", url)
 	require.Equal(t, cli.StatusFindings, status)
 	call(t, "erase", s.dir, "--key", "pay", "--yes")
 	require.Contains(t, output(t, cli.StatusFindings, "check", s.dir, "--json"), `"damaged":1,`)
+}
+
+func TestADamagedLastRecordOfAClosedStoreIsNamedAsSuch(t *testing.T) {
+	t.Parallel()
+	s := openTiny(t).add("A", 2, "")
+	s.stop()
+	s.poke(s.at[1]+19, 1)
+	_, err := rocketstore.Open(s.dir, nil)
+	require.ErrorContains(t, err, fmt.Sprintf("the record at %d is damaged (the seal does not match", s.at[1]))
 }

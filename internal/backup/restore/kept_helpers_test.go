@@ -27,7 +27,7 @@ func (s *site) churn() error {
 
 func (s *site) putJunk() error {
 	for range 50 {
-		if _, err := s.Put(s.ctx, &message.Message{Topic: "Junk", Body: []byte(strings.Repeat("j", 276))}); err != nil {
+		if _, err := s.Put(s.ctx, &message.Message{Topic: "Junk", Body: []byte(strings.Repeat("j", 290))}); err != nil {
 			return err
 		}
 	}

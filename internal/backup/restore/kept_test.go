@@ -210,6 +210,10 @@ func TestPassesBeforeEachRequestOfAnUploaderLoseNothing(t *testing.T) {
 func (s *site) passUploaded() time.Time {
 	_, end := s.Bounds()
 	require.NoError(s.t, s.putJunk())
+	for _, at := s.Bounds(); at%segmentSize > segmentSize/2; _, at = s.Bounds() { // the deletion must not end a segment after the upload
+		_, err := s.Put(s.ctx, &message.Message{Topic: "Junk"})
+		require.NoError(s.t, err)
+	}
 	s.upload()
 	require.NoError(s.t, s.dropJunk())
 	start, _ := s.Bounds()

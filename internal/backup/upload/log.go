@@ -185,7 +185,7 @@ func (l *logCopy) nextStart(kind pack.Kind) (from place, kept, level int) {
 }
 
 func (l *logCopy) put(ctx context.Context, in pack.Input) (pack.Name, error) {
-	in.BreaksBatch = new(batchlog.Span).Breaks
+	in.BreaksBatch, in.Damaged = new(batchlog.Span).Breaks, l.reportDamagedRecord
 	name, object, err := l.encoder.Encode(in)
 	if err != nil {
 		return name, err

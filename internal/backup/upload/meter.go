@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ type meter struct {
 	failures, missed int64
 	failure          error  // of the last round
 	gap              string // the last one
+	damaged          string // about the first record that was uploaded with a wrong checksum
 	noTiered         error  // of the last state
 	notice           string // the last fork or damage
 	noticed          time.Time
@@ -67,6 +69,15 @@ func (m *meter) measure() func(*error) {
 			}
 		}
 		m.failure = *err
+	}
+}
+
+// reportDamagedRecord tells of the first such record only, because a bad disk may have many.
+func (m *meter) reportDamagedRecord(physicalOffset int64) {
+	text, isFirst := fmt.Sprintf("the record at offset %d was damaged before its upload; run storectl check on the store", physicalOffset), false
+	m.update(func() { m.damaged, isFirst = cmp.Or(m.damaged, text), m.damaged == "" })
+	if isFirst {
+		m.logger.Error(text)
 	}
 }
 
@@ -116,7 +127,7 @@ func (m *meter) reportPruning(err error) {
 func (m *meter) counters() offsite.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	incomplete := m.missed > 0 || m.noTiered != nil || m.loss != ""
+	incomplete := m.missed > 0 || m.noTiered != nil || m.loss != "" || m.damaged != ""
 	return offsite.Status{Uploaded: m.uploaded, Failures: m.failures, Missed: m.missed, Incomplete: incomplete}
 }
 
@@ -143,6 +154,8 @@ func (m *meter) status() offsite.Status {
 		s.Warning = m.gap
 	case m.loss != "":
 		s.Warning = m.loss
+	case m.damaged != "":
+		s.Warning = m.damaged
 	case m.unpruned != nil:
 		s.Warning = fmt.Sprintf("the backup is not pruned: %v", m.unpruned)
 	}

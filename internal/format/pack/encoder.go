@@ -31,6 +31,8 @@ type Input struct {
 	Time        int64 // for the name of a pack without records: the Time of the pack before it
 	// BreaksBatch receives the records in order, and reports whether one interrupts an atomic batch. It may be nil.
 	BreaksBatch func(*commitlog.Record) bool
+	// Damaged receives the physical offset of each record with a wrong checksum. The pack keeps it as it is. It may be nil.
+	Damaged func(physicalOffset int64)
 }
 
 // Encoder makes packs, and reuses its buffers. The zero value works. It is not safe for concurrent use.
@@ -93,8 +95,11 @@ func (e *Encoder) scan(in Input, d *Directory) {
 			continue
 		}
 		r, at := s.Record(), int(s.Offset()-in.From)
-		wrongPropertyCRC := commitlog.VerifyPropertyCRC(in.Log[at:at+int(r.Size)]) != nil
-		damaged := !sound || wrongPropertyCRC || r.StoreTimestamp < 0
+		sound = sound && commitlog.VerifyPropertyCRC(in.Log[at:at+int(r.Size)]) == nil
+		if !sound && in.Damaged != nil {
+			in.Damaged(r.PhysicalOffset)
+		}
+		damaged := !sound || r.StoreTimestamp < 0
 		followsLooseBytes := at > end
 		switch {
 		case damaged, followsLooseBytes, r.SysFlag.Has(message.FlagInnerBatch):

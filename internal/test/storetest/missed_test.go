@@ -29,6 +29,7 @@ func TestMissedCountsTheJobsThatALimitTakes(t *testing.T) {
 				d.put(&message.Message{Topic: "Jobs", Body: make([]byte, jobSize)})
 			}
 			time.Sleep(time.Second)
+			require.NoError(d, d.SetRetention(d.Context(), rocketstore.Retention{})) // a job that goes while it runs counts too
 			received = d.finishAll(receive, jobs, d.ack)
 		})
 		require.Less(d, received, jobs)

@@ -2,7 +2,6 @@ package storetest
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"os"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
@@ -178,16 +178,16 @@ func TestDeletionStopsAtAFileThatIsNotDue(t *testing.T) {
 	age(t, 6, rocketstore.Retention{MaxAge: 24 * time.Hour, Hours: rocketstore.EveryHour()}, func(t *testing.T, a *aging) {
 		f, err := a.fsys.OpenFile("commitlog/"+mappedfile.SegmentName(2*segmentSize), os.O_RDWR, 0)
 		require.NoError(t, err)
-		const storeTimeAt = 56
-		last := int64(0)
+		var last *commitlog.Record
 		for r, err := range (*assembly.Store)(a.Store).Records(0) {
 			require.NoError(t, err)
 			if r.PhysicalOffset < 3*segmentSize {
-				last = r.PhysicalOffset % segmentSize
+				last = r
 			}
 		}
 		require.NoError(t, a.Close(t.Context()))
-		_, err = f.WriteAt(binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMilli())), last+storeTimeAt) // stored at 6 h
+		last.StoreTimestamp = time.Now().UnixMilli() // at 6 h
+		_, err = f.WriteAt(last.AppendTo(nil), last.PhysicalOffset%segmentSize)
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
 		a.Store, err = rocketstore.Open("", &a.options)

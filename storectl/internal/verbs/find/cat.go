@@ -25,7 +25,7 @@ func catVerb(a *cli.App) *cobra.Command {
 		Short: "List the records of the commit log in log order",
 		Long: `List the records of the commit log in log order.
 
-The list continues after damage. A record with a wrong body CRC is marked "damaged":"crc". Other
+The list continues after damage. A record with a wrong checksum is marked "damaged":"crc". Other
 damage is reported as a finding. Records after damage may be leftovers from before an earlier cut.
 
 Messages that only a compaction log or tiered storage has come first, queue by queue. They are marked

@@ -31,7 +31,8 @@ The command uploads what the bucket lacks, so it also continues after an interru
 
 With --follow it goes on, and outlasts outages of the bucket. A signal makes it upload the rest for
 at most 20 seconds. The broker's retention does not wait for this command, as it does with
-"storectl broker --backup URL". After a gap, or if tiered storage is not found, the exit status is 1.
+"storectl broker --backup URL". The exit status is 1 after a gap, for a record with a wrong checksum,
+or if tiered storage is not found.
 
 A URL has one writer: a store, or the members of a group. Beside another one, the command changes
 nothing. If that one has not stopped cleanly, the command first watches it, by default for 90 seconds.

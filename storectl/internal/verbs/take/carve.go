@@ -40,7 +40,7 @@ counts if its magic code, lengths and body CRC are valid. AT is its position in 
 its original physical offset. FILE is not changed.
 
 --export writes the records in a format that "storectl import" reads. --damaged also lists records
-with a wrong body CRC; those are never exported.
+with a wrong checksum; those are never exported.
 
 The exit status is 1 if no record was found, or if some were damaged.`,
 		Args: cobra.MinimumNArgs(1),
@@ -71,7 +71,7 @@ The exit status is 1 if no record was found, or if some were damaged.`,
 	f := cmd.Flags()
 	flags.AddSeveral(cmd, &topics, "topic", "only records of this topic")
 	f.StringVar(&export, "export", "", "write the records for import: lines or raw")
-	f.BoolVar(&o.Damaged, "damaged", false, "also list records with a wrong body CRC")
+	f.BoolVar(&o.Damaged, "damaged", false, "also list records with a wrong checksum")
 	f.Int64Var(&o.MaxRecord, "max-record", 16<<20, "largest record in bytes")
 	records.AddBodyFlag(cmd, &body)
 	return cmd
