@@ -268,6 +268,18 @@ func TestStaleDigitsAreNoDamageButAChangedBitOfACopyIs(t *testing.T) {
 	require.ErrorIs(t, commitlog.VerifyPropertyCRC(original), commitlog.ErrCRC, "nothing shows that it is a copy")
 }
 
+func TestRealCopiesWithoutAConsumerAreNoDamage(t *testing.T) {
+	b, err := os.ReadFile("../testdata/stores/stale-crc/3.1.4.records")
+	require.NoError(t, err)
+	for range 2 {
+		size := decoded(t, b).Size
+		stored, computed, _ := commitlog.PropertyCRC(b[:size])
+		require.NotEqual(t, computed, stored)
+		require.NoError(t, commitlog.VerifyPropertyCRC(b[:size]))
+		b = b[size:]
+	}
+}
+
 func FuzzSeal(f *testing.F) {
 	for _, r := range sealedSamples(f) {
 		f.Add(r.AppendTo(nil))

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"hash/crc32"
 	"math"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -21,16 +22,17 @@ func isStale(record []byte, stored, computed uint32) bool {
 	return !differsInOneDigit(stored, computed) && !r.partsBefore(len(record)).oneBitExplains(len(record)-PropertyCRCSize, stored^computed)
 }
 
-// isCopy reports whether a record has a trace of a retry, of a wait, or of a client that has received it.
+// traces are properties that a retry, a wait, a transaction or a consumer leaves in a message.
+var traces = []string{
+	message.PropertyRetryTopic, message.PropertyRealTopic, message.PropertyProducerGroup,
+	"ORIGIN_MESSAGE_ID", "1ST_POP_TIME", "POP_CK", "MIN_OFFSET", "MAX_OFFSET",
+}
+
+// isCopy reports whether a record may repeat an earlier one.
 func isCopy(r *Record) bool {
-	for _, name := range [...]string{
-		message.PropertyRetryTopic, message.PropertyRealTopic, "ORIGIN_MESSAGE_ID", "1ST_POP_TIME", "POP_CK", "MIN_OFFSET", "MAX_OFFSET",
-	} {
-		if message.Lookup(r.Properties, name) != nil {
-			return true
-		}
-	}
-	return r.ReconsumeTimes > 0 || names.OfGroup(r.Topic)
+	has := func(name string) bool { return message.Lookup(r.Properties, name) != nil }
+	sentAsFetched := r.BornHost != r.StoreHost && !has(message.PropertyWait) && !has(message.PropertyUniqueKey) // a new message has one
+	return sentAsFetched || slices.ContainsFunc(traces, has) || r.ReconsumeTimes > 0 || names.OfGroup(r.Topic)
 }
 
 func differsInOneDigit(a, b uint32) bool {
