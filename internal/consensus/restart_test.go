@@ -167,7 +167,7 @@ func TestDamageThatRecoveryMissesIsRepaired(t *testing.T) {
 
 func TestDamageThatOnlyTheChecksumShowsKeepsNoNewMemberOut(t *testing.T) {
 	longtest.Only(t)
-	g := startGroup(t)
+	g := startGroup(t, func(_ int, o *Options) { o.Store.NoSeal = true })
 	g.put("T", 130)
 	g.cutRaftLog()
 	g.kill(0, 1, 2)
