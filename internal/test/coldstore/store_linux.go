@@ -18,8 +18,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Body is the length of each message's body.
-const Body = 1024
+// Body is the length of each message's body: 1 KiB with its seal. At some other lengths a rare message happens to follow cached
+// pages, which starts one read-ahead and takes the bytes of a test past their bound.
+const Body = 1010
 
 // Topic names the topic whose queue 0 has one of every 4, 64 or 1,000 messages. It is also their key and their tag.
 func Topic(of int) string { return fmt.Sprint("OneOf", of) }

@@ -25,7 +25,7 @@ import (
 
 // Each test here covers one bug that a damaged directory revealed.
 
-// No checksum covers a queue offset. An impossibly large one moves neither the record nor the queue's end, and does not
+// No checksum of RocketMQ covers a queue offset. An impossibly large one moves neither the record nor the queue's end, and does not
 // fill the disk.
 func TestAWildQueueOffsetLeavesTheQueueAsItIs(t *testing.T) {
 	longtest.Only(t)
@@ -33,7 +33,7 @@ func TestAWildQueueOffsetLeavesTheQueueAsItIs(t *testing.T) {
 	for _, wild := range []uint64{2000, 100_000, 10_000_000, 1 << 24, 1 << 48, 1<<48 + 1, math.MaxInt64, 1 << 63} {
 		for _, clean := range []bool{true, false} {
 			for _, queues := range []bool{true, false} {
-				h := newHarmed(t, "4.9", clean)
+				h := newHarmed(t, "4.9", clean, withJavasBytes)
 				writeAt(t, h.log(), h.put[5].PhysicalOffset+20, binary.BigEndian.AppendUint64(nil, wild))
 				remove(t, h.path("config/rocketstore.json"))
 				if !queues {

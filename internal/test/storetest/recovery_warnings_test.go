@@ -38,11 +38,14 @@ type harmed struct {
 
 const oneSegment = 16384
 
-func newHarmed(t *testing.T, dialect string, clean bool) *harmed {
+func newHarmed(t *testing.T, dialect string, clean bool, changes ...func(*rocketstore.Options)) *harmed {
 	t.Helper()
 	h := &harmed{dir: golden.TempDir(t), opts: rocketstore.Options{
 		Dialect: dialect, SegmentSize: oneSegment, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40, HoldDelayed: true,
 	}}
+	for _, change := range changes {
+		change(&h.opts)
+	}
 	s := open(t, h.dir, &h.opts)
 	for i := range 10 {
 		res, err := s.Put(t.Context(), msg("T", 0, strings.Repeat("x", 100+i), "tag", "key"))
