@@ -20,7 +20,6 @@ func BenchmarkSeal(b *testing.B) {
 	for b.Loop() {
 		with, without := timeSmallMessages(b, false), timeSmallMessages(b, true)
 		puts, gets, copies = append(puts, without.put/with.put), append(gets, without.get/with.get), append(copies, without.copied/with.copied)
-		b.Logf("ns with seals %+v, without %+v", with, without)
 	}
 	for name, shares := range map[string][]float64{"put-share": puts, "get-share": gets, "messages-share": copies} {
 		slices.Sort(shares)

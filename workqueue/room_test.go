@@ -129,7 +129,7 @@ func TestAFullStoreDrainsWithinItsBoundHoweverOftenTheJobsFail(t *testing.T) {
 			s, o := newFullStore(t, c.limit), workqueue.Options{OrderByKey: c.keys > 0, MaxAttempts: math.MaxInt}
 			var accepted int64
 			if c.opensLate {
-				accepted = c.limit / 2 / int64(c.size+150)
+				accepted = c.limit / 2 / int64(c.size+165) // with its header, seal and unit
 				for range accepted {
 					_, err := s.PutLoose(t.Context(), &message.Message{Topic: "Jobs", Body: make([]byte, c.size)})
 					require.NoError(t, err)
