@@ -56,7 +56,7 @@ func wrongDigits(a, b uint64) int {
 	return bits.OnesCount64((x | (x&low + low)) & top)
 }
 
-// sealChain checks the sums of many seals with one call of the CRC, which then takes a fifth of the time.
+// sealChain checks the sums of many seals with one call of the CRC, because short calls are slow.
 //
 // Data that is followed by its own CRC always leaves the CRC in the same state. With chainLink mixed into those four bytes, that is
 // the state in which a CRC begins. So the CRC of a chain of sound records is 0, and one damaged record makes it another number.

@@ -52,7 +52,7 @@ type Change struct {
 
 	encoder    *Encoder
 	hasClaims  bool // a record may have blank offsets for light queues
-	isUnsealed bool // see Fits
+	isUnsealed bool // only records with zeros get a seal; see Fits
 }
 
 // Run is one or more records for one queue. They stay together in one segment.

@@ -151,12 +151,12 @@ func (e *Encoder) CheckCopy(m *message.Message, growth int) error {
 func (e *Encoder) checkRecord(m *message.Message, limit int64) error {
 	c := e.NewChange()
 	defer c.Release()
+	c.isUnsealed = true // a seal never decides whether a message fits
 	head := *m
 	head.Body = nil
 	if err := c.Encode(&head); err != nil {
 		return err
 	}
-	c.unseal(0) // a seal never decides whether a message fits
 	if size := int64(len(c.Records) + len(m.Body)); size > limit {
 		return &commitlog.LimitError{What: "record", Size: size, Limit: limit}
 	}
