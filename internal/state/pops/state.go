@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -83,6 +84,14 @@ type Job struct {
 
 // InLine reports whether no worker has had the job's record, because it waits behind its key.
 func (j *Job) InLine() bool { return j.Tries == 0 && j.Failed && !j.Postponed }
+
+// Attempts returns how often a group has received the job that has a record, also with its earlier copies.
+func (j *Job) Attempts(r *commitlog.Record, group string) int {
+	if QueueKeyOf(string(r.Topic), group, r.QueueID).From == FromTopic {
+		return int(j.Tries)
+	}
+	return int(max(0, r.ReconsumeTimes)) + int(j.Tries)
+}
 
 // IsUnread reports whether a job counts as an unread message, although the group's offset may have passed it.
 func (gq *GroupQueue) IsUnread(j *Job) bool { return j.InLine() && !gq.HasRetries() }

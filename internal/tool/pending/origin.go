@@ -41,7 +41,7 @@ func unreadable(file, effect string, err error) finding.Finding {
 	return finding.Finding{Kind: finding.Unreadable, Severity: finding.Error, File: file, Text: effect + ": " + err.Error()}
 }
 
-// Origin returns an item with the real topic and queue of a record. A retry or a dead letter also gets its kind and group.
+// Origin returns an item with the real topic and queue of a record. A retry or a dead letter also gets its kind, group and attempts.
 func (t *Tables) Origin(r *read.LogRecord) Item {
 	topic, queue, _ := Destination(r)
 	it := Item{Topic: string(topic), QueueID: queue}
@@ -56,6 +56,7 @@ func (t *Tables) Origin(r *read.LogRecord) Item {
 	} else {
 		return it
 	}
+	it.Attempts = int(max(0, r.ReconsumeTimes))
 	if _, id, ok := strings.Cut(property(r, reserved.Owner), " "); ok {
 		it.QueueID = queueID(id)
 	}

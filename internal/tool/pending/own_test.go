@@ -108,6 +108,11 @@ func TestJobsOfWorkQueues(t *testing.T) {
 		"unacknowledged T g hold", "unacknowledged T g extend", "dead T g reject", "unacknowledged T g again", "dead T g again-reject",
 		"unacknowledged Fifo g again",
 	}, lines(list(t, dir, pending.Query{})))
+	var attempts []int
+	for _, it := range list(t, dir, pending.Query{}) {
+		attempts = append(attempts, it.Attempts)
+	}
+	require.Equal(t, []int{1, 1, 1, 2, 2, 2}, attempts)
 }
 
 // BenchmarkList reads 100,000 finished messages between two dead letters.

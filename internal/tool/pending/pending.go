@@ -54,6 +54,8 @@ type Item struct {
 	// Due is when the message is delivered or comes back, in ms. It is 0 for dead letters and transactions.
 	Due            int64
 	PhysicalOffset int64
+	// Attempts is how often the group has received a job, a retry or a dead letter, or how often a transaction was checked.
+	Attempts int
 	// LastError is the text of the last failure of a job, if its worker has given one.
 	LastError string
 	// Record is the message as stored. Its slices are valid until the next step of the iteration.

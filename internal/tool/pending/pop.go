@@ -105,6 +105,7 @@ func (l *lister) visitPopped(r *read.LogRecord) error {
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
 		j := groups[group]
 		it.Kind, it.Group, it.Due, it.LastError = Unacknowledged, group, j.Deadline, j.LastError
+		it.Attempts = j.Attempts(&r.Record, group)
 		it.Retrying = j.Failed && !j.InLine()
 		it.Topic = cmp.Or(poppedTopic(string(r.Topic), group), it.Topic)
 		if err := l.emit(it, r); err != nil {
