@@ -22,6 +22,7 @@ type PendingRow struct {
 	Tag            string   `json:"tag,omitempty"`
 	Due            int64    `json:"due,omitempty"` // ms
 	ReconsumeTimes int32    `json:"reconsumeTimes"`
+	Attempts       int      `json:"attempts"`
 	JobID          string   `json:"jobId,omitempty"` // as in package workqueue
 	LastError      string   `json:"lastError,omitempty"`
 	UniqueKey      string   `json:"uniqKey,omitempty"`
@@ -49,7 +50,7 @@ func PendingRowOf(it *pending.Item) PendingRow {
 		Kind: it.Kind, Topic: names.Show(it.Topic), QueueID: it.QueueID, Group: names.Show(it.Group), Keys: append([]string{}, m.Keys()...),
 		Tag: m.Tag(), Due: it.Due, ReconsumeTimes: r.ReconsumeTimes, UniqueKey: m.Property(message.PropertyUniqueKey), MsgID: r.ID(),
 		PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp, StoredTopic: names.Show(string(r.Topic)), StoredQueueID: r.QueueID,
-		QueueOffset: r.QueueOffset, JobID: jobIDOf(it), LastError: it.LastError, Retrying: it.Retrying,
+		QueueOffset: r.QueueOffset, JobID: jobIDOf(it), Attempts: it.Attempts, LastError: it.LastError, Retrying: it.Retrying,
 	}
 }
 
@@ -82,7 +83,7 @@ func (l *Lister) PendingRow(it *pending.Item) PendingRow {
 // PendingHeads returns the headings for [Lister.AddPendingCells].
 func PendingHeads() []string {
 	heads := append([]string{"kind", "due", "group", "storedTopic", "storedQueue"}, Heads()...)
-	return slices.Insert(heads, slices.Index(heads, "properties"), "lastError")
+	return slices.Insert(heads, slices.Index(heads, "properties"), "attempts", "lastError")
 }
 
 // AddPendingCells is [Lister.AddCells] for a pending message, under the topic that its producer named. Leave Removals nil for it.
@@ -98,6 +99,7 @@ func (l *Lister) AddPendingCells(w *Sheet, it *pending.Item) error {
 	sent := AsSent(it)
 	properties := l.Properties(&sent)
 	l.addHeaderCells(w, &sent, read.Batch{}, properties)
+	w.Number(int64(it.Attempts))
 	w.Text([]byte(it.LastError))
 	return l.addContentCells(w, &sent, properties)
 }

@@ -24,8 +24,8 @@ func NewPendingPrinter(a *cli.App, dir *read.Dir, format, form string, d *flags.
 		return nil, err
 	}
 	columns := []cli.Column{
-		cli.Left("KIND", 14), cli.Left("DUE", 24), cli.Left("TOPIC", 20), cli.Left("GROUP", 20), cli.Right("OFFSET", 12), cli.Left("KEYS", 20),
-		cli.Left("ERROR", 20),
+		cli.Left("KIND", 14), cli.Left("DUE", 24), cli.Left("TOPIC", 20), cli.Left("GROUP", 20), cli.Right("OFFSET", 12),
+		cli.Right("ATTEMPTS", 8), cli.Left("KEYS", 20), cli.Left("ERROR", 20),
 	}
 	p.Dir = dir
 	return &PendingPrinter{p}, p.begin(format, d, columns, listing.PendingHeads())
@@ -44,7 +44,11 @@ func (p *PendingPrinter) PrintItem(it *pending.Item) error {
 	case p.app.JSON:
 		return p.app.Line(p.PendingRow(it))
 	}
-	cells := []any{it.Label(), cli.Clock(it.Due), it.Topic, it.Group, OffsetCell(&it.Record), strings.Join(it.Keys, " "), it.LastError}
+	var attempts any = it.Attempts
+	if it.Kind == pending.Timer || it.Kind == pending.Delay {
+		attempts = ""
+	}
+	cells := []any{it.Label(), cli.Clock(it.Due), it.Topic, it.Group, OffsetCell(&it.Record), attempts, strings.Join(it.Keys, " "), it.LastError}
 	return p.table.Row(nil, p.withContent(cells, new(listing.AsSent(it)))...)
 }
 
