@@ -9,31 +9,37 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// Transaction is a record of the state table with its prepared message, or a half message of RocketMQ 4.3 and later.
+// Transaction is what the commit log shows of one transaction.
 type Transaction struct {
-	// Number is the position in the state table, or the queue offset of a half message.
+	// Number is the position in the state table, or the queue offset of the newest half message.
 	Number int64
-	State  txstate.State
-	Half   bool
-	// CommitOffset is the physical offset of the prepared message.
+	// State is Prepared while the transaction takes an answer, and for a lost one. A given-up one counts as rolled back.
+	State txstate.State
+	Half  bool
+	// CommitOffset is the physical offset of the prepared message, or of its newest copy.
 	CommitOffset int64
 	// These fields come from the message, and are empty if it is missing. Group is the producer group.
 	Group, Topic, MsgID string
-	// StoreTimestamp is the store time in ms. Without a message, it is accurate only to the second.
+	// StoreTimestamp is the store time of that message in ms.
 	StoreTimestamp int64
+	// Outcome is "open", "committed", "rolled back", "given up", "lost", or "ended" if the log no longer shows how.
+	Outcome string
+	// History tells people of the checks, of each commit and rollback, and of a broker that asks although it should not, or the reverse.
+	History string
 }
 
-// Open reports whether the transaction is neither committed nor rolled back.
+// Open reports whether the transaction waits for an answer.
 func (t *Transaction) Open() bool { return t.State == txstate.Prepared }
 
-// Transactions yields the records of the state table, also the finished ones, and then the open half messages.
+// Transactions yields the transactions, also the finished ones. It reports those that the state table or the saved progress contradicts.
 //
 // An error means that a file could not be read. The caller may continue, unless ctx has ended.
 func (d *Dir) Transactions(ctx context.Context, report func(Finding)) iter.Seq2[Transaction, error] {
 	return list(ctx, d, report, func(report reporter) iter.Seq2[transactions.Transaction, error] {
-		return transactions.All(ctx, d.opened(), report)
+		return transactions.List(ctx, d.opened(), transactions.Query{}, report)
 	}, func(t transactions.Transaction) Transaction {
-		return Transaction{t.Number, t.State, t.Half, t.CommitOffset, t.Group, t.Topic, t.MsgID, t.StoreTimestamp}
+		h := t.History
+		return Transaction{t.Number, t.State, h.Half, t.CommitOffset, t.Group, t.Topic, t.MsgID, t.StoreTimestamp, string(h.Outcome), h.String()}
 	})
 }
 
@@ -44,7 +50,8 @@ const (
 	PendingUnacknowledged = pending.Unacknowledged // a job that a worker has got, and that comes back when due
 	PendingRetry          = pending.Retry          // a copy that waits for another attempt of its group
 	PendingDead           = pending.Dead           // a dead letter of its group
-	PendingTransaction    = pending.Transaction    // neither committed nor rolled back
+	PendingTransaction    = pending.Transaction    // waits for the answer of its producer
+	PendingGivenUp        = pending.GivenUp        // a transaction that the broker has stopped asking about
 )
 
 // PendingQuery selects pending messages. The zero value selects all.

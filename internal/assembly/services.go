@@ -5,6 +5,7 @@ import (
 	"context"
 	"path"
 	"sync"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -48,6 +49,7 @@ func (s *opener) createServices() error {
 	if s.tx == nil {
 		halves := halftx.New(store, halftx.Options{
 			Checks: checks, ReadOnly: s.Mode().OnlyReads(), Hold: s.Mode().Holds(), ReplayPostponed: s.replayPostponed(),
+			LostMessages: slices.ContainsFunc(s.report.Lost, func(l recovery.Lost) bool { return l.Topic == names.HalfTopic || l.Topic == names.OpTopic }),
 		})
 		s.engine, halves.Timed = halves, s.timers.Committed
 	} else {

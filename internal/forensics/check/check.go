@@ -85,7 +85,7 @@ func (s *Stats) lagSeverity() finding.Severity {
 // An error means that something could not be read. The check continues unless ctx has ended.
 //
 // Memory does not grow with the log. Run needs about 1 KiB per queue, up to 64 MiB of read buffers, 4 bytes per
-// slot of one index file (20 MiB by default), and one byte per state table record.
+// slot of one index file (20 MiB by default), and up to 150 MiB for unfinished transactions.
 func Run(ctx context.Context, d *read.Dir, o Options) iter.Seq2[finding.Finding, error] {
 	return func(yield func(finding.Finding, error) bool) {
 		if o.Stats == nil {
@@ -221,11 +221,11 @@ func (c *checker) createParts(ctx context.Context) error {
 	c.stats.Line, c.stats.Clean = read.LineName(id.Line), c.dir.Clean()
 	c.log.afterRocketMQ = func() bool { return !c.dir.Exists(layout.Marker) || c.queues.deleted().AfterRocketMQ() }
 	if !c.stats.Clean {
-		c.log.replayed = c.log.firstReplayed()
+		c.log.replayed = c.dir.FirstReplayed()
 	}
 	c.queues = newQueueChecker(c.dir, c.out, c.log, c.loss, deriver, delayTolerance{timeSlack(c.rules), c.o.DelayLevels == ""})
 	c.index = newIndexChecker(c.dir, c.out, c.log, c.loss, timeSlack(c.rules))
-	c.states = newTransactionChecker(c.dir, c.out, c.log, c.queues.loggedEnd)
+	c.states = newTransactionChecker(ctx, c.dir, c.out, c.log, c.queues.loggedEnd)
 	return nil
 }
 
@@ -335,6 +335,9 @@ func (c *checker) reportLogFinding(f finding.Finding) {
 			c.stats.Damaged++
 		}
 	}
+	if f.To > f.From {
+		c.states.histories.AddDamage(f.From)
+	}
 	if f.To > f.From && len(c.log.damaged) < finding.MaxKept {
 		c.log.damaged = append(c.log.damaged, f)
 	}
@@ -353,11 +356,13 @@ func (c *checker) record(r *read.LogRecord) error {
 		c.stats.Damaged++
 		c.stats.WrongCRC++
 		c.queues.suspectDamaged(r)
+		c.states.histories.AddDamage(r.PhysicalOffset)
 		return nil
 	}
 	c.goodEnd = c.stats.LogEnd
 	if derive.StandsForLoss(&r.Record) {
 		c.log.addLoss(r.PhysicalOffset, c.stats.LogEnd)
+		c.states.histories.AddDamage(r.PhysicalOffset)
 		return nil
 	}
 	if r.Seal != commitlog.Sealed && !read.HasPropertyCRC(&r.Record) {

@@ -3,7 +3,6 @@ package check
 import (
 	"math"
 	"path"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -24,7 +23,7 @@ type checkedLog struct {
 
 	segmentSize   int64
 	covered       *coverage   // see coverage
-	replayed      string      // firstReplayed when the check began
+	replayed      string      // [read.Dir.FirstReplayed] when the check began
 	afterRocketMQ func() bool // RocketMQ was the last writer
 }
 
@@ -69,18 +68,6 @@ func (l *checkedLog) lagSeverity(file string) finding.Severity {
 
 // isReplayed reports whether RocketMQ reads a file of the log again when it starts after a crash.
 func (l *checkedLog) isReplayed(file string) bool { return path.Base(file) >= l.replayed }
-
-// firstReplayed returns the name of the last segment whose first record the checkpoint covers, or "".
-func (l *checkedLog) firstReplayed() string {
-	p := l.dir.Checkpoint()
-	segs, _, _ := l.dir.Segments(finding.Ignore) // the scan has reported a failure
-	for _, s := range slices.Backward(segs) {
-		if r, _ := l.recordAt(s.Start); r != nil && r.StoreTimestamp <= min(p.Physic, p.Logics) {
-			return path.Base(s.File)
-		}
-	}
-	return ""
-}
 
 // coverage returns what is known of the records in the damaged ranges. Call it only after the scan.
 func (l *checkedLog) coverage() *coverage {

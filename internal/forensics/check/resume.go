@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 )
 
@@ -24,6 +25,8 @@ type State struct {
 	Index     indexState            `json:"index"`
 	Loss      tallyState            `json:"loss"`
 	Faults    map[finding.Kind]bool `json:"faults,omitempty"`
+	// Reread is the number of bytes before Next that hold transactions whose histories are not complete.
+	Reread int64 `json:"reread,omitempty"`
 }
 
 // queueState is the saved state of a queue. A queue without files has only Absent.
@@ -78,6 +81,7 @@ func (c *checker) save(next int64) {
 	}
 	s.Index, s.Loss = c.index.save(), c.loss.save()
 	s.Faults = maps.Clone(c.out.faults)
+	s.Reread = max(0, next-c.states.histories.needsFrom())
 	c.o.Save(s)
 }
 
@@ -188,5 +192,8 @@ func (c *checker) resume(ctx context.Context) error {
 	c.stats.PassedOver, c.stats.WrongCRC, c.stats.Unsealed = s.Stats.PassedOver, s.Stats.WrongCRC, s.Stats.Unsealed
 	maps.Copy(c.stats.Findings, s.Stats.Findings)
 	c.from = s.Next
-	return nil
+	if s.Reread == 0 {
+		return nil
+	}
+	return c.dir.EachServed(ctx, c.dir.Log(ctx, read.LogRange{From: s.Next - s.Reread, To: s.Next}, finding.Ignore), c.states.histories.Add)
 }

@@ -65,32 +65,6 @@ func (c *transactionChecker) compareStateFields(s *transactions.StateRecord, rec
 	if rec.QueueOffset != s.Number {
 		wrong(finding.Renumbered, finding.Warning, 0, "the message has a different number", rec.QueueOffset, s.Number)
 	}
-	ends := byte(0)
-	if page := c.ended[s.Number/int64(len(endedPage{}))]; page != nil {
-		ends = page[s.Number%int64(len(page))]
-	}
-	switch {
-	case s.State == txstate.Prepared && ends != 0:
-		wrong(finding.StateBehind, c.log.stats.lagSeverity(), 20, "the log shows that the transaction has ended", endText(ends), s.State)
-	case s.State == txstate.Committed && ends&1 == 0, s.State == txstate.RolledBack && ends&2 == 0:
-		severity := finding.Error
-		if len(c.log.damaged) > 0 {
-			severity = finding.Warning // the commit or rollback may be in the damaged range
-		}
-		wrong(finding.StateBehind, severity, 20, "the log has no such commit or rollback", endText(ends), s.State)
-	}
-}
-
-func endText(ends byte) string {
-	switch ends {
-	case 0:
-		return txstate.Prepared.String()
-	case 1:
-		return txstate.Committed.String()
-	case 2:
-		return txstate.RolledBack.String()
-	}
-	return txstate.Committed.String() + " or " + txstate.RolledBack.String()
 }
 
 // checkHalfOrOp checks a 4.x half message or op message. It ignores other records.

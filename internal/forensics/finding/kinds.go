@@ -114,6 +114,14 @@ const (
 	MissingState Kind = "prepared message without state record"
 	// Orphan: a state record, commit, rollback or op message refers to a missing prepared message.
 	Orphan Kind = "transaction without message"
+	// PassedTransaction: the saved progress has passed a half message that has no outcome.
+	PassedTransaction Kind = "open transaction behind the progress"
+	// WrongRestart: the next start of RocketMQ forgets open transactions, or asks again about committed ones.
+	WrongRestart Kind = "transactions at risk when RocketMQ starts"
+	// AskedAgain: brokers still ask about transactions that have an outcome. RocketMQ 5 does that by itself.
+	AskedAgain Kind = "ended transactions that are asked about"
+	// GivenUp: transactions that no producer has answered were moved aside. This is no fault of the store.
+	GivenUp Kind = "given-up transactions"
 	// WrongRedo: a redo unit does not match the record that it points to.
 	WrongRedo Kind = "redo unit does not match its record"
 	// RedoBeyond: a redo unit points past the end of the commit log.

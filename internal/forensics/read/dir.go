@@ -28,6 +28,8 @@ type Dir struct {
 	Store remedy.Store
 	// TieredDir is the broker's tieredStoreFilePath, if that lies outside the store. Set it before the first call.
 	TieredDir string
+	// InUse, if set, reports whether a process writes to the store.
+	InUse func() bool
 
 	storefs.Tree
 

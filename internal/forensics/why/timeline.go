@@ -45,8 +45,8 @@ func Trace(ctx context.Context, d *read.Dir, id string, o TraceOptions, report f
 	if err := w.locate(ctx); err != nil && !errors.Is(err, finding.ErrStop) {
 		return nil, err
 	}
-	// The record that ends a 3.1 transaction does not share the message's id.
-	if err := w.followPrepared(ctx); err != nil && !errors.Is(err, finding.ErrStop) {
+	history, err := w.findTransaction(ctx)
+	if err != nil {
 		return nil, err
 	}
 	t := &timeline{dir: d}
@@ -61,16 +61,9 @@ func Trace(ctx context.Context, d *read.Dir, id string, o TraceOptions, report f
 		if unique := read.UniqueKey(r); unique != "" && !slices.Contains(ids, unique) {
 			ids = append(ids, unique)
 		}
-		if !names.OfHalves(string(r.Topic)) {
-			continue
-		}
-		op, err := w.findOp(ctx, r)
-		if err != nil {
-			return nil, err
-		}
-		if op != nil {
-			t.add(op.StoreTimestamp, "transaction ended", op, "the op message %s ends %s", archived.Describe(&op.Record), archived.Describe(&r.Record))
-		}
+	}
+	if history != nil {
+		t.addTransaction(w, history)
 	}
 	for _, id := range ids {
 		if err := t.addTraces(ctx, id, o, report); err != nil {
@@ -105,8 +98,8 @@ func (t *timeline) addRecord(r *read.LogRecord, batch read.Batch) {
 	what, more := "stored", ""
 	topic := string(r.Topic)
 	switch {
-	case names.OfHalves(topic):
-		what = "half message stored"
+	case names.OfHalves(topic), topic == names.GiveUpTopic:
+		what, more = halfEvent(r)
 	case topic == names.ScheduleTopic:
 		what, more = "delayed", ", level "+string(message.Lookup(r.Properties, message.PropertyDelay))+" for "+string(message.Lookup(r.Properties, message.PropertyRealTopic))
 	case topic == names.TimerTopic:

@@ -153,7 +153,7 @@ func (w *tracer) stepAt(r *read.LogRecord, what string, state StepState, format 
 
 // follow runs all steps in order.
 func (w *tracer) follow(ctx context.Context) error {
-	if err := finding.RunSteps(ctx, w.locate, w.followBatch, w.followPrepared, w.followHalf, w.checkRemoval, w.followDelay); err != nil {
+	if err := finding.RunSteps(ctx, w.locate, w.followBatch, w.followTransaction, w.checkRemoval, w.followDelay); err != nil {
 		return err
 	}
 	r := w.target()

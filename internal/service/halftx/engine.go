@@ -60,6 +60,9 @@ type Engine struct {
 	// pending is the progress that is stored once the log is durable up to pendingEnd; guarded by reading.
 	pending    halves.Progress
 	pendingEnd int64
+
+	lostMessages atomic.Bool // Options.LostMessages, until the progress has gone back for it
+	wentBack     atomic.Bool // the next review must read the whole log, because RocketMQ 4 gives up without an op message
 }
 
 // Options configure an [Engine].
@@ -72,12 +75,15 @@ type Options struct {
 	// ReplayPostponed says that a full disk keeps records of the log from their queues. The store then calls [Engine.LowerProgress]
 	// before its first put.
 	ReplayPostponed bool
+	// LostMessages says that recovery has found messages of the half topic or the op topic missing.
+	LostMessages bool
 }
 
 // New creates the engine after recovery.
 func New(store service.Store, o Options) *Engine {
 	e := &Engine{store: store, logger: o.Checks.Logger, opts: o, strays: service.NewStrays(store), set: newHalfSet(halves.Progress{})}
 	e.makeStripes()
+	e.lostMessages.Store(o.LostMessages)
 	e.takeover = takeover{moving: service.NewTurn(), reading: service.NewTurn()}
 	e.rounds = newRounds(e, o.Checks)
 	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, halves.OpTag, message.PropertyWait, "true") // constants are valid

@@ -169,29 +169,41 @@ func (e *Engine) Restore() error {
 func (e *Engine) reload() {
 	e.reading.Lock()
 	defer e.reading.Unlock()
+	from := halves.Progress{Half: e.stored(names.HalfTopic), Op: e.stored(names.OpTopic)}
 	if !e.provisional.Load() { // else the progress may only be ahead of the replay
-		e.LowerProgress()
+		from = e.lowerProgress()
 	}
-	at := func(topic string) int64 {
+	at := func(topic string, stored int64) int64 {
 		_, end := e.store.Reader().QueueBounds(topic, 0)
-		return max(e.first(topic), min(e.stored(topic), end))
+		return max(e.first(topic), min(stored, end))
 	}
 	e.pendingEnd = 0
 	e.strays.Reset()
 	e.takeover.reset()
-	e.set.restart(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})
+	e.set.restart(halves.Progress{Half: at(names.HalfTopic, from.Half), Op: at(names.OpTopic, from.Op)})
 }
 
-// LowerProgress resets progress past the end of a topic, which a power cut can leave and which would hide new messages.
-func (e *Engine) LowerProgress() {
-	for _, topic := range []string{names.HalfTopic, names.OpTopic} {
-		_, end := e.store.Reader().QueueBounds(topic, 0)
-		if stored := e.stored(topic); stored > end && !e.opts.ReadOnly {
-			e.logger.Warn("transaction progress was past the end of its topic", "topic", topic, "offset", stored, "end", end)
-			e.setStored(topic, end)
-			e.store.Progress().MarkUnsaved()
-		}
+// LowerProgress goes back to the first messages of both topics if the progress may rest on lost ones; see [halves.Progress].
+func (e *Engine) LowerProgress() { e.lowerProgress() }
+
+// lowerProgress returns the progress that holds afterwards. A read-only store keeps its stored one.
+func (e *Engine) lowerProgress() halves.Progress {
+	stored := halves.Progress{Half: e.stored(names.HalfTopic), Op: e.stored(names.OpTopic)}
+	firstHalf, endHalf := e.store.Reader().QueueBounds(names.HalfTopic, 0)
+	firstOp, endOp := e.store.Reader().QueueBounds(names.OpTopic, 0)
+	lowered := halves.Progress{Half: min(stored.Half, firstHalf), Op: min(stored.Op, firstOp)}
+	isDoubtful := e.lostMessages.Swap(false) || stored.Half > endHalf || stored.Op > endOp
+	if !isDoubtful || lowered == stored {
+		return stored
 	}
+	e.wentBack.Store(true)
+	if !e.opts.ReadOnly {
+		e.logger.Warn("transaction progress may rest on lost messages; going back", "offset", stored.Half, "end", endHalf, "to", lowered.Half)
+		e.setStored(names.HalfTopic, lowered.Half)
+		e.setStored(names.OpTopic, lowered.Op)
+		e.store.Progress().MarkUnsaved()
+	}
+	return lowered
 }
 
 // Undo has nothing to drop, because Restore reads both topics again.

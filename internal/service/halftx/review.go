@@ -31,6 +31,9 @@ func (e *Engine) refreshReviewed(ctx context.Context) error {
 }
 
 func (e *Engine) review(ctx context.Context, from int64) error {
+	if e.wentBack.Swap(false) {
+		from = 0
+	}
 	_, end := e.store.Reader().Bounds()
 	if from >= end {
 		return nil

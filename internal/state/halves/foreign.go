@@ -49,8 +49,13 @@ type foreignOp struct {
 	half, at int64 // physical offsets of the half message, and its own
 }
 
+// EndedAt returns the physical offset that a record of [names.RocksDBOpTopic] names, or a negative number.
+func EndedAt(op *commitlog.Record) int64 {
+	return derive.ParseCount(string(message.Lookup(op.Properties, propertyHalfOffset)))
+}
+
 func opOf(r *commitlog.Record) foreignOp {
-	half := derive.ParseCount(string(message.Lookup(r.Properties, propertyHalfOffset)))
+	half := EndedAt(r)
 	if half < 0 {
 		return foreignOp{}
 	}
@@ -103,7 +108,7 @@ func (f *Foreign) settle(r *commitlog.Record) {
 		if !h.mayLeadTo(r) {
 			continue
 		}
-		if !h.hasUniqueKey() || h.Key == keyOfOutcome(r) {
+		if !h.hasUniqueKey() || h.Key == KeyOfOutcome(r) {
 			h.Settled = true
 		}
 	}
@@ -187,23 +192,4 @@ func Move(half *commitlog.Record) (copied, op *message.Message, err error) {
 	op = &message.Message{Topic: names.RocksDBOpTopic, BornTimestamp: half.BornTimestamp, Body: []byte{0}}
 	op.Properties, err = message.NewProperties(pairs...)
 	return copied, op, err
-}
-
-// OpOf returns the op topic of a half message of either kind, and a test for the op message that ends it.
-func OpOf(half *commitlog.Record) (topic string, ends func(*commitlog.Record) bool) {
-	h, name := Of(half), nameOf(half, message.PropertyUniqueKey, half.PhysicalOffset)
-	if string(half.Topic) == names.RocksDBHalfTopic {
-		return names.RocksDBOpTopic, func(r *commitlog.Record) bool {
-			return string(r.Topic) == names.RocksDBOpTopic && r.PhysicalOffset > h.PhysicalOffset && opOf(r).name == name
-		}
-	}
-	return names.OpTopic, func(r *commitlog.Record) bool {
-		for n := range Ended(r) {
-			named := n == h.Number || n == h.First
-			if named && r.PhysicalOffset > h.PhysicalOffset {
-				return true
-			}
-		}
-		return false
-	}
 }

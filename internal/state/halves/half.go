@@ -107,6 +107,15 @@ func (h *Half) mayLeadTo(r *commitlog.Record) bool {
 	return h.Born == r.BornTimestamp && h.PhysicalOffset < r.PhysicalOffset
 }
 
+// HasBodyOf reports whether a record can be a copy or an outcome of the half message, judging by its body's checksum.
+func (h *Half) HasBodyOf(r *commitlog.Record) bool {
+	if !h.hasUniqueKey() || r.SysFlag.Transaction() == message.FlagRollback { // that has no body
+		return true
+	}
+	sum, _ := strconv.ParseUint(h.Key[:sumLength], 16, 32) // describe has written it
+	return uint32(sum) == r.BodyCRC
+}
+
 // Age returns the ms since the born time, or since the store time if the producer's clock is ahead.
 func (h *Half) Age(now int64) int64 {
 	if born := cmp.Or(h.Born, h.StoreTimestamp); now >= born {
@@ -138,14 +147,22 @@ func IsOutcome(r *commitlog.Record) bool {
 	return r.SysFlag.Transaction() == message.FlagCommit || string(r.Topic) == names.GiveUpTopic
 }
 
-// noKey is the key of no transaction.
-var noKey = keyOfOutcome(&commitlog.Record{})
+// NoKey is the key of no transaction.
+var NoKey = KeyOfOutcome(&commitlog.Record{})
 
-// keyOfOutcome returns the key of an outcome's transaction, or noKey if the properties do not show it.
-func keyOfOutcome(r *commitlog.Record) string {
+// KeyOfOutcome returns the key of an outcome's transaction, or NoKey if the properties do not show it.
+func KeyOfOutcome(r *commitlog.Record) string {
 	h := Half{Number: math.MaxInt64}
 	h.describe(string(realTopic(r)), message.Properties(r.Properties), r.BodyCRC)
 	return h.Key
+}
+
+// KeyOf returns the key of a half message or an outcome.
+func KeyOf(r *commitlog.Record) string {
+	if IsOutcome(r) {
+		return KeyOfOutcome(r)
+	}
+	return Of(r).Key
 }
 
 // realTopic returns the topic of a record's transaction. The commits of 5.5 lack the property.

@@ -70,7 +70,7 @@ func (s *Set) OutcomeOf(r *commitlog.Record) *Half {
 	if len(s.byAt) == 0 || !IsOutcome(r) {
 		return nil
 	}
-	key := keyOfOutcome(r)
+	key := KeyOfOutcome(r)
 	// An import or a conversion may have moved the records, so a physical offset alone proves nothing.
 	for _, h := range [...]*Half{s.byAt[r.PreparedTransactionOffset], s.byKey[key]} {
 		if h == nil || !h.mayLeadTo(r) {
@@ -95,6 +95,9 @@ func (s *Set) Get(number int64) *Half {
 	h, _ := s.open.Get(&Half{Number: number})
 	return h
 }
+
+// Has reports whether the half message at a physical offset is open.
+func (s *Set) Has(at int64) bool { return s.byAt[at] != nil }
 
 // Find returns the open copy of a half message's transaction, or nil.
 func (s *Set) Find(named *Half) *Half {
@@ -126,6 +129,9 @@ func (s *Set) Last() *Half {
 }
 
 // Progress holds the queue offsets up to which the half topic and the op topic are finished.
+//
+// It passes a half message once that has a later copy or an op message. So if either topic has lost messages, or ends before the
+// progress, an opening starts again at the first messages of both.
 type Progress struct{ Half, Op int64 }
 
 // Fold takes in the next record of the log. Outcomes count from the physical offset unsettled on; earlier ones have their op messages.

@@ -31,7 +31,7 @@ func (u *Undo) Add(r *commitlog.Record) {
 		h := Of(r)
 		key, isLater = h.Key, h.Checks > 0 || h.First >= 0
 	case string(r.Topic) == names.GiveUpTopic: // RocketMQ 4 writes no op message for it
-		if key = keyOfOutcome(r); key == noKey {
+		if key = KeyOfOutcome(r); key == NoKey {
 			u.awaitsOp = true
 			return
 		}

@@ -119,9 +119,9 @@ func kindOf(step why.Step) string {
 func (x *trial) askTx() {
 	d := x.dir()
 	var open []string
-	for tx, err := range transactions.All(x.ctx, d, report) {
+	for tx, err := range transactions.List(x.ctx, d, transactions.Query{}, report) {
 		check(err)
-		if tx.Open() && tx.MsgID != "" { // tx warns of a record whose message was deleted by force
+		if tx.History.Open {
 			r, _, err := d.RecordAt(tx.CommitOffset, report)
 			check(err)
 			open = append(open, labelOf(&r.Record))

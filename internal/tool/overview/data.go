@@ -48,8 +48,8 @@ type Data struct {
 	Findings []finding.Finding // the first errors, then the first warnings
 	Infos    int64
 	Segments []Segment
-	Open     []transactions.Transaction // the first open transactions
-	OpenAll  int64                      // number of all open transactions
+	Open     []transactions.Transaction // the first unfinished transactions
+	OpenAll  int64                      // number of all of those
 	Errors   []string                   // what could not be read
 
 	todo       []finding.Problem // covers the findings that are not listed too
@@ -162,17 +162,21 @@ func (s *Segment) rank() {
 	}
 }
 
-// collectTransactions records the open transactions of either kind.
+// collectTransactions records the open, given-up and lost transactions.
 func (data *Data) collectTransactions(ctx context.Context, d *read.Dir) {
-	for t, err := range transactions.All(ctx, d, finding.Ignore) {
-		switch {
-		case err != nil:
-			data.addError(err)
-		case t.Open():
+	log := d.RecordReader()
+	defer log.Close()
+	for h, err := range transactions.Unfinished(ctx, d, finding.Ignore) {
+		if err == nil {
 			data.OpenAll++
-			if len(data.Open) < maxRows {
-				data.Open = append(data.Open, t)
-			}
+		}
+		if err == nil && len(data.Open) < maxRows {
+			var t transactions.Transaction
+			t, err = transactions.Describe(&log, h)
+			data.Open = append(data.Open, t)
+		}
+		if err != nil {
+			data.addError(err)
 		}
 	}
 }

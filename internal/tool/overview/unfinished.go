@@ -40,6 +40,8 @@ func (p *pile) Noun() string {
 		return "dead letter"
 	case pending.Transaction:
 		return "open transaction"
+	case pending.GivenUp:
+		return "given-up transaction"
 	case pending.Unacknowledged:
 		return "unacknowledged message"
 	case pending.Delay:
@@ -61,7 +63,7 @@ func (data *Data) collectUnfinished(ctx context.Context, d *read.Dir, now time.T
 			break
 		}
 		since := cmp.Or(it.Due, it.Record.StoreTimestamp)
-		if it.Kind != pending.Dead && since > now.Add(-grace).UnixMilli() {
+		if it.Kind != pending.Dead && it.Kind != pending.GivenUp && since > now.Add(-grace).UnixMilli() {
 			u.Waiting++
 			continue
 		}

@@ -30,13 +30,16 @@ const (
 	Retry          = "retry"
 	Dead           = "dead"
 	Transaction    = "transaction"
+	GivenUp        = "given-up"
 )
 
 // Retrying is not the kind of any item. In a query it selects the items with [Item.Retrying], and tables show it for them.
 const Retrying = "retrying"
 
 // Kinds returns all kinds of items.
-func Kinds() []string { return []string{Timer, Delay, Unacknowledged, Retry, Dead, Transaction} }
+func Kinds() []string {
+	return []string{Timer, Delay, Unacknowledged, Retry, Dead, Transaction, GivenUp}
+}
 
 // Item is one unfinished message. Names are in their stored form.
 type Item struct {
@@ -56,7 +59,8 @@ type Item struct {
 	PhysicalOffset int64
 	// Attempts is how often the group has received a job, a retry or a dead letter, or how often a transaction was checked.
 	Attempts int
-	// LastError is the text of the last failure of a job, if its worker has given one.
+	// LastError is the text of the last failure of a job, if its worker has given one. For a transaction it is the
+	// history, if that is unusual.
 	LastError string
 	// Record is the message as stored. Its slices are valid until the next step of the iteration.
 	Record read.LogRecord
@@ -174,7 +178,7 @@ func (l *lister) emit(it Item, r *read.LogRecord) error {
 	if !NamesTopic(&q.Filter, r.Topic) {
 		l.view.Topic, l.view.QueueID = []byte(it.Topic), it.QueueID
 	}
-	if it.Kind == Transaction {
+	if it.Kind == Transaction || it.Kind == GivenUp {
 		l.view.SysFlag = r.SysFlag.WithTransaction(message.FlagPrepared)
 	}
 	if !find.Match(l.dir, &q.Filter, &l.view) {

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/forensics/timers"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -25,10 +26,11 @@ type state struct {
 
 	span            read.LogRange // holds all items
 	end             int64         // physical offset after the last record
-	delayed, halves bool          // the log has waiting delayed messages; it has half messages
+	delayed         bool          // the log has waiting delayed messages
 	delayFinished   func(*commitlog.Record) bool
 	timerFinished   func(*commitlog.Record) bool // nil until the first timer
-	transactions    map[int64]bool               // the open ones, by physical offset
+	hasTransactions bool
+	transactions    map[int64]*transactions.History // the open and given-up ones, by physical offset
 
 	hasJobRecords bool // the log has marks, check points or acknowledgements
 	jobs          *pops.State
@@ -37,8 +39,8 @@ type state struct {
 
 func (l *lister) readState(ctx context.Context) (err error) {
 	l.state = state{
-		Tables: LoadTables(l.dir, l.report), transactions: map[int64]bool{},
-		jobs: new(pops.State), popped: map[string]map[position]map[string]*pops.Job{},
+		Tables: LoadTables(l.dir, l.report),
+		jobs:   new(pops.State), popped: map[string]map[position]map[string]*pops.Job{},
 	}
 	deleted := l.dir.Deleted(l.report).Has
 	l.deleted = func(r *commitlog.Record) bool { return deleted(ctx, r) }
@@ -63,13 +65,11 @@ func (l *lister) readState(ctx context.Context) (err error) {
 	if len(l.popped) > 0 {
 		l.span = read.LogRange{To: l.end}
 	}
-	if !l.query.wants(Transaction) {
+	if !l.hasTransactions || !l.query.wants(Transaction, GivenUp) {
 		return ctx.Err()
 	}
-	if l.halves {
-		if err := addOpenHalves(ctx, l.dir, l.transactions); err != nil {
-			return err
-		}
+	if l.transactions, err = unfinishedTransactions(ctx, l.dir, l.report); err != nil {
+		return err
 	}
 	for at := range l.transactions {
 		l.include(at)
@@ -88,17 +88,9 @@ func (s *state) include(at int64) {
 // survey takes in one record of the first pass.
 func (l *lister) survey(ctx context.Context, r *read.LogRecord) {
 	l.end = r.PhysicalOffset + int64(r.Size)
-	if event, ok := derive.Event(&r.Record); ok {
-		if at, ends := event.Resolves(); ends {
-			delete(l.transactions, at)
-		} else {
-			l.transactions[r.PhysicalOffset] = true
-		}
-	}
+	l.hasTransactions = l.hasTransactions || transactions.IsPart(r)
 	switch topic := r.Topic; {
 	case !r.SysFlag.Queued():
-	case names.OfHalves(string(topic)):
-		l.halves = true
 	case string(topic) == names.ScheduleTopic:
 		if !l.delayFinished(&r.Record) {
 			l.delayed = true

@@ -14,10 +14,8 @@ import (
 // visit yields the items of one record of the second pass.
 func (l *lister) visit(r *read.LogRecord) error {
 	switch {
-	case l.transactions[r.PhysicalOffset]:
-		it := l.Origin(r)
-		it.Kind, it.Group = Transaction, property(r, message.PropertyProducerGroup)
-		return l.emit(it, r)
+	case l.transactions[r.PhysicalOffset] != nil:
+		return l.emit(transactionItem(l.transactions[r.PhysicalOffset], r), r)
 	case !r.SysFlag.Queued(), r.PhysicalOffset >= l.end:
 	case string(r.Topic) == names.ScheduleTopic:
 		if !l.delayFinished(&r.Record) && !l.jobs.HasEnded(&r.Record) {

@@ -79,22 +79,12 @@ func (w *Waiting) load(ctx context.Context, kind string, from int64) (finished f
 		loadTable(w.dir, &delays, finding.Ignore)
 		finished, err = w.dir.ApplyDeliveries(ctx, &delays)
 	default:
-		open := map[int64]bool{}
-		finished, err = func(r *commitlog.Record) bool { return !open[r.PhysicalOffset] }, addOpenHalves(ctx, w.dir, open)
+		var waiting map[int64]*transactions.History
+		waiting, err = unfinishedTransactions(ctx, w.dir, finding.Ignore)
+		finished = func(r *commitlog.Record) bool { return waiting[r.PhysicalOffset] == nil }
 	}
 	if err != nil {
 		return nil
 	}
 	return finished
-}
-
-// addOpenHalves adds the physical offsets of the half messages that are neither committed nor rolled back.
-func addOpenHalves(ctx context.Context, d *read.Dir, open map[int64]bool) error {
-	for t, err := range transactions.OpenHalves(ctx, d, finding.Ignore) {
-		if err != nil {
-			return err
-		}
-		open[t.CommitOffset] = true
-	}
-	return nil
 }

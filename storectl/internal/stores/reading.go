@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
@@ -111,6 +112,10 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*read.Dir) error) error
 			return err
 		}
 		d.Store, d.TieredDir = store, a.Tiered
+		d.InUse = func() bool {
+			pid, _ := repair.InUse(name) // an archive has no writer
+			return pid != 0
+		}
 		resolveRetriesIn(a, d)
 		return f(d)
 	}

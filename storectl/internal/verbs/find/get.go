@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -40,7 +41,8 @@ match, it searches the last --scan bytes of the log and reports that range on st
 is the broker's id (store host and physical offset) or the client's id (UNIQ_KEY).
 
 A message inside a batch of 5.x is printed by itself, with the offset and size of the batch.
-Trimmed messages and those of deleted topics do not match.
+Trimmed messages and those of deleted topics do not match. For a record of a transaction, standard
+error shows what has become of it.
 
 get also searches compaction logs and tiered storage, except for --offset and the broker's id, which
 name a place in the commit log.
@@ -117,10 +119,35 @@ func printMatches(ctx context.Context, a *cli.App, p *records.Printer, g *finder
 		}
 		return !gone
 	}
+	var told []*transactions.History
+	defer func() { remarkOnTransactions(a, told) }()
 	return g.each(ctx, a, p.Dir, limit, served, func(r *read.LogRecord) error {
+		isTold := slices.ContainsFunc(told, func(h *transactions.History) bool { return h.Has(r.PhysicalOffset) })
+		if len(told) < maxHistories && !isTold {
+			h, err := transactions.Of(ctx, p.Dir, r, g.maxScan)
+			if err != nil {
+				return err
+			}
+			if h != nil {
+				told = append(told, h)
+			}
+		}
 		if p.Unpacks() {
 			return p.PrintAll(find.Messages(p.Dir, &find.Filter{}, r), records.BatchOf(a, batches, r))
 		}
 		return p.Print(r, records.BatchOf(a, batches, r))
 	})
+}
+
+// maxHistories is the number of transactions of which get tells the history. Each may need a search of the log.
+const maxHistories = 10
+
+// remarkOnTransactions tells what has become of the transactions among the matches, because one record does not show that.
+func remarkOnTransactions(a *cli.App, all []*transactions.History) {
+	for _, h := range all {
+		a.Remark(fmt.Sprintf("the transaction that begins at %d: %v", h.Begin(), h))
+	}
+	if len(all) == maxHistories {
+		a.Remark("tx takes the same filters, and has the history of each transaction")
+	}
 }

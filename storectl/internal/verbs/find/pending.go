@@ -26,9 +26,11 @@ const pendingHelp = `List the messages that are not finished, in log order.
                    --kind unacknowledged count it as unacknowledged
   retry            is a copy that waits for another attempt of its group
   dead             is a dead letter of its group
-  transaction      is neither committed nor rolled back
+  transaction      waits for the answer of its producer
+  given-up         is a transaction that the broker has stopped asking about
 
-ERROR is the text with which a worker of package workqueue has last failed the job.
+ERROR is the text with which a worker of package workqueue has last failed the job. For a
+transaction it is the history, if that is unusual.
 The list and the filters use the topic that the producer named. --since and --until go by the store
 time of the listed record. A running broker saves its progress every few seconds, so the list can
 have messages that it has just finished.`

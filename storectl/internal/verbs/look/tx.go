@@ -2,31 +2,49 @@ package look
 
 import (
 	"fmt"
+	"iter"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+	"github.com/rocketstore/rocketstore/txstate"
 )
 
 // TxRow is a transaction in JSON.
 type TxRow struct {
-	Index     int64  `json:"index"`
-	ClOffset  int64  `json:"clOffset"`
-	Size      int32  `json:"size"`
-	Timestamp int64  `json:"timestamp"` // seconds
-	GroupHash int32  `json:"groupHash"`
-	State     int32  `json:"state"`
-	Group     string `json:"group"`
-	Topic     string `json:"topic"`
-	MsgID     string `json:"msgId"`
-	Age       int64  `json:"age"` // seconds
-	Filler    bool   `json:"filler,omitempty"`
-	Half      bool   `json:"half,omitempty"` // a half message of 4.3 and later, not a record of the state table
+	Index      int64  `json:"index"`
+	ClOffset   int64  `json:"clOffset"`
+	Size       int32  `json:"size"`
+	Timestamp  int64  `json:"timestamp"` // seconds
+	GroupHash  int32  `json:"groupHash"`
+	State      int32  `json:"state"`
+	Group      string `json:"group"`
+	Topic      string `json:"topic"`
+	MsgID      string `json:"msgId"`
+	Age        int64  `json:"age"` // seconds
+	Filler     bool   `json:"filler,omitempty"`
+	Half       bool   `json:"half,omitempty"` // a half message of 4.3 and later, not a record of the state table
+	Keys       string `json:"keys,omitempty"`
+	*TxHistory        // nil with --table
+}
+
+// TxHistory is the history of a transaction in JSON.
+type TxHistory struct {
+	Outcome transactions.Outcome `json:"outcome"`
+	Open    bool                 `json:"open"`
+	Asked   bool                 `json:"asked"` // by RocketMQ, after its next start
+	Checks  int                  `json:"checks"`
+	Reason  string               `json:"reason,omitempty"`
+	Events  []transactions.Event `json:"events"`
 }
 
 // RedoRow is a unit of the redo log in JSON.
@@ -38,68 +56,128 @@ type RedoRow struct {
 	TagsCode int64  `json:"tagsCode"`
 }
 
+const txHelp = `List the transactions of a store, as the commit log shows them. STATE is one of:
+
+  open          waits for the answer of its producer
+  committed     consumers get the message
+  rolled back   they do not
+  given up      the broker has stopped asking; "storectl pending commit" delivers it
+  lost          it has no outcome, and no broker can ask for one
+  ended         the record that would tell how has expired, or may be destroyed
+
+HISTORY has the checks and each commit and rollback, with their physical offsets. It also says why
+a broker asks about a transaction that has ended, or does not ask about an open one. --open lists
+the open, given-up and lost ones, and those that rocketstore would ask about again.
+
+A filter selects a transaction if one of its records matches. It sees the topic that the producer
+named. The exit status is 1 if the state table or the saved progress contradicts a listed one.
+
+--table and --redo list the state table and the redo log of 3.1 as they are stored. The states in
+JSON are 4 (prepared), 8 (committed) and 12 (rolled back).`
+
 func txVerb(a *cli.App) *cobra.Command {
 	var r stores.Reading
-	var open, redo bool
+	var choice flags.Choice
+	var o txOptions
+	var table, redo bool
 	cmd := &cobra.Command{
 		Use:   "tx DIR",
-		Short: "List the transactions of a store",
-		Long: `List the transactions of a store with their group, topic, message id and age.
-
-For 4.3 and later, tx lists the open half messages by queue offset. A half message is open if no op
-message after the stored progress ends it. Copies of one message are listed once.
-
-For 3.1, tx lists the state table. The states are 4 (prepared), 8 (committed) and 12 (rolled back).
-A record that does not match its message, or is open without one, is a finding. If the state table
-is missing, each open transaction in the redo log or commit log is listed, and is a finding.
---redo lists the redo log instead, and reports stale or mismatched units. A store upgraded from 3.1 shows its state table
-first, then its half messages with the state "half".
-
-A 3.1 store that lost its "transaction" folder is recognized by config/rocketstore.json, the index,
-or its records.`,
-		Args: cobra.ExactArgs(1),
+		Short: "List the transactions of a store, and what has become of them",
+		Long:  txHelp,
+		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := choice.Compile(a); err != nil {
+				return err
+			}
+			if given := choice.Given(); given != nil && (table || redo) {
+				return fmt.Errorf("--%s selects transactions, but --table and --redo list whole files: leave one out", given[0])
+			} else if given != nil {
+				o.Filter, o.Range = &choice.Chosen.Filter, choice.Chosen.Range
+			}
 			return stores.ReadDerived(a, &r, args[0], func(d *read.Dir) error {
 				defer stores.PrintReadTime(a, d, time.Now())
-				if redo {
+				switch {
+				case redo:
+					reportMissing(a, d, "redo log", derive.RedoLogDir)
 					return printRedoUnits(a, cmd, d)
+				case table || stores.IsRebuilt(d): // that has no log
+					reportMissing(a, d, "state table", derive.StateTableDir)
+					return o.print(a, transactions.InStateTable(cmd.Context(), d, a.Finding))
 				}
-				return printTransactions(a, cmd, d, open)
+				return o.print(a, transactions.List(cmd.Context(), d, o.Query, a.Finding))
 			})
 		},
 	}
 	flags.AddLogDirs(cmd, &r.LogDirs)
-	cmd.Flags().BoolVar(&open, "open", false, "only open transactions")
+	choice.AddTo(cmd)
+	flags.AddSeveral(cmd, &o.groups, "group", "only transactions of this producer group")
+	cmd.Flags().Int64Var(&o.limit, "limit", 0, "stop after this many transactions (0: no limit)")
+	cmd.Flags().BoolVar(&o.Unfinished, "open", false, "only unfinished transactions")
+	cmd.Flags().BoolVar(&table, "table", false, "list the state table")
 	cmd.Flags().BoolVar(&redo, "redo", false, "list the redo log")
-	cmd.MarkFlagsMutuallyExclusive("open", "redo")
+	for _, name := range []string{"open", "table", "group", "limit"} {
+		cmd.MarkFlagsMutuallyExclusive(name, "redo")
+	}
 	cmd.AddCommand(txExportVerb(a))
 	return cmd
 }
 
-func printTransactions(a *cli.App, cmd *cobra.Command, d *read.Dir, onlyOpen bool) error {
-	now := time.Now()
-	both := d.HasStateTable() && d.HasHalfTopic()
-	t := a.Table(cli.Right("INDEX", 8), cli.Right("OFFSET", 14), cli.Right("SIZE", 7), cli.Left("STORED", 24),
-		cli.Left("STATE", 11), cli.Left("GROUP", 20),
-		cli.Left("TOPIC", 20), cli.Left("MSGID", 32), cli.Left("AGE", 0))
-	for tx := range readable(a, transactions.All(cmd.Context(), d, a.Finding)) {
-		if onlyOpen && !tx.Open() {
+// reportMissing says that a store lacks the files of the state table or the redo log.
+func reportMissing(a *cli.App, d *read.Dir, what, folder string) {
+	if files, err := d.ListSegments(folder, finding.Ignore); err != nil || len(files) > 0 { // the list reports an error
+		return
+	}
+	if !d.HasStateTable() {
+		a.Remark("this store keeps transactions as half messages, and has no " + what)
+		return
+	}
+	for range transactions.Unfinished(a.Verb.Context(), d, finding.Ignore) {
+		a.Missing(fmt.Errorf("the %s is missing: %s has no files, although transactions are open; %s", what, folder,
+			remedy.Textf("%v rebuilds it", remedy.Run("recover")).TextFor(d.Store)))
+		return
+	}
+	a.Remark("the " + what + " is empty")
+}
+
+// txOptions select the rows of tx.
+type txOptions struct {
+	transactions.Query
+	groups flags.Several[string]
+	limit  int64
+}
+
+func (o *txOptions) print(a *cli.App, rows iter.Seq2[transactions.Transaction, error]) error {
+	now, printed := time.Now(), int64(0)
+	t := a.Table(cli.Right("INDEX", 8), cli.Right("OFFSET", 14), cli.Left("STORED", 24), cli.Left("STATE", 11), cli.Left("GROUP", 20),
+		cli.Left("TOPIC", 20), cli.Left("KEYS", 20), cli.Left("HISTORY", 0))
+	for tx := range readable(a, rows) {
+		isEndedRecord := o.Unfinished && tx.History == nil && tx.State != txstate.Prepared
+		if isEndedRecord || len(o.groups) > 0 && !slices.Contains(o.groups, tx.Group) {
 			continue
 		}
-		age := now.Sub(time.UnixMilli(tx.StoreTimestamp)).Truncate(time.Second)
 		row := TxRow{
-			tx.Number, tx.CommitOffset, tx.Size, tx.Seconds(), tx.GroupHash, int32(tx.State), tx.Group, tx.Topic, tx.MsgID, int64(age / time.Second), tx.Filler, tx.Half,
+			Index: tx.Number, ClOffset: tx.CommitOffset, Size: tx.Size, GroupHash: tx.GroupHash, State: int32(tx.State),
+			Group: tx.Group, Topic: tx.Topic, MsgID: tx.MsgID, Keys: tx.Keys, Filler: tx.Filler,
 		}
-		state := tx.State.String()
-		switch {
-		case tx.Filler:
+		stored, state, history := "-", tx.State.String(), ""
+		if tx.StoreTimestamp != 0 {
+			row.Timestamp, row.Age = tx.Seconds(), int64(now.Sub(time.UnixMilli(tx.StoreTimestamp))/time.Second)
+			stored = cli.Clock(tx.StoreTimestamp)
+		}
+		if h := tx.History; h != nil {
+			row.Half, row.TxHistory = h.Half, &TxHistory{h.Outcome, h.Open, h.Asked, h.Checks, h.Reason.Text, h.Events}
+			state, history = string(h.Outcome), h.String()
+		} else if tx.Filler {
 			state = "filler"
-		case tx.Half && both:
-			state = "half"
 		}
-		if err := t.Row(row, tx.Number, tx.CommitOffset, tx.Size, cli.Clock(tx.StoreTimestamp), state, tx.Group, tx.Topic, tx.MsgID, age); err != nil {
+		err := t.Row(row, tx.Number, tx.CommitOffset, stored, state, tx.Group, tx.Topic, tx.Keys, history)
+		printed++
+		if err != nil || printed == o.limit {
 			return err
 		}
+	}
+	if printed == 0 && !a.JSON {
+		a.Remark("no transaction found")
 	}
 	return nil
 }

@@ -1,0 +1,332 @@
+package transactions
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// window is the number of ended transactions that a builder remembers.
+const window = 4096
+
+// Builder makes histories from the records of a log.
+//
+// It holds the unfinished transactions and a window of ended ones, so memory does not grow with the log. An ended transaction can
+// still get a record, such as a second commit. If it has left the window by then, the record is late: its history lacks it. [List]
+// therefore walks twice, and its second builder holds the transactions for which the first has met a late record.
+type Builder struct {
+	// Limit, if not 0, is the most transactions in memory. One that begins beyond it gets no history.
+	Limit int
+
+	judge   *judge
+	done    func(*History) error
+	accepts func(*History) bool // nil accepts each new transaction
+
+	live     map[*History]struct{}
+	byAt     map[int64]*History // by the physical offsets of its messages
+	byNumber map[int64]*History // by the queue offsets of its half messages
+	byKey    map[string]*History
+	ended    [window]*History
+	next     int  // in ended
+	hasLeft  bool // a transaction has left the window
+
+	late, held *lateRecords // nil unless a list walks
+}
+
+// lateRecords holds what the late records name.
+type lateRecords struct {
+	at   map[int64]bool
+	keys map[string]bool
+}
+
+func (l *lateRecords) concern(h *History) bool {
+	return l != nil && (l.keys[h.half.Key] || slices.ContainsFunc(h.Events, func(e Event) bool { return l.at[e.At] }))
+}
+
+// NewBuilder returns a builder that passes each history to done, once. It reports a damaged offsets file. Close it after use.
+func NewBuilder(ctx context.Context, d *read.Dir, report func(finding.Finding), done func(*History) error) (*Builder, error) {
+	j, err := newJudge(ctx, d, report)
+	return &Builder{
+		judge: j, done: done, live: map[*History]struct{}{},
+		byAt: map[int64]*History{}, byNumber: map[int64]*History{}, byKey: map[string]*History{},
+	}, err
+}
+
+// Close releases the builder's files.
+func (b *Builder) Close() { b.judge.close() }
+
+// AddDamage notes that the log cannot be read at a physical offset, which follows the records so far.
+func (b *Builder) AddDamage(at int64) { b.judge.damage = at }
+
+// Knows reports whether a transaction in memory has its message at a physical offset.
+func (b *Builder) Knows(at int64) bool { return b.byAt[at] != nil }
+
+// Oldest returns the physical offset at which the oldest transaction in memory begins, or math.MaxInt64.
+func (b *Builder) Oldest() int64 {
+	oldest := int64(math.MaxInt64)
+	for h := range b.live {
+		oldest = min(oldest, h.Begin())
+	}
+	return oldest
+}
+
+// Add takes in the next record of the log.
+func (b *Builder) Add(r *read.LogRecord) error {
+	if r.Damaged != "" || derive.StandsForLoss(&r.Record) {
+		b.AddDamage(r.PhysicalOffset)
+		return nil
+	}
+	switch topic, flag := r.Topic, r.SysFlag.Transaction(); {
+	case flag == message.FlagPrepared:
+		b.addPrepared(r)
+	case flag != 0:
+		return b.addEnd(r)
+	case halves.Is(&r.Record), string(topic) == names.RocksDBHalfTopic:
+		b.addHalf(r)
+	case string(topic) == names.GiveUpTopic:
+		b.addGiveUp(r)
+	case string(topic) == names.OpTopic:
+		return b.addOp(r)
+	case string(topic) == names.RocksDBOpTopic:
+		b.judge.foldHalf(&r.Record)
+		if h := b.byAt[halves.EndedAt(&r.Record)]; h != nil && h.half.Number < 0 { // else it has moved to the usual half topic
+			return b.mark(h, r)
+		}
+	}
+	return nil
+}
+
+// Finish passes on the histories that are still in memory, in log order.
+func (b *Builder) Finish() error {
+	b.judge.finish()
+	for _, h := range slices.SortedFunc(maps.Keys(b.live), byBegin) {
+		if err := b.pass(h); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func byBegin(a, b *History) int { return cmp.Compare(a.Begin(), b.Begin()) }
+
+func (b *Builder) pass(h *History) error {
+	if err := b.judge.decide(h); err != nil {
+		return err
+	}
+	return b.done(h)
+}
+
+// start returns a new history, or nil if the builder does not follow that transaction.
+func (b *Builder) start(r *read.LogRecord, key string) *History {
+	if b.Limit > 0 && len(b.live) >= b.Limit {
+		return nil
+	}
+	h := &History{Outcome: Undecided, Half: key != "", At: r.PhysicalOffset, Number: r.QueueOffset}
+	h.Events, h.half.Key, h.half.First = h.first[:0], key, -1
+	if b.accepts != nil && !b.accepts(h) {
+		return nil
+	}
+	b.live[h] = struct{}{}
+	if h.Half {
+		b.byKey[key] = h
+	}
+	return h
+}
+
+func eventOf(kind Kind, r *read.LogRecord) Event {
+	return Event{Kind: kind, At: r.PhysicalOffset, Time: r.StoreTimestamp, number: -1}
+}
+
+func (b *Builder) addPrepared(r *read.LogRecord) {
+	b.judge.restart.addRecord(r)
+	if h := b.start(r, ""); h != nil {
+		h.Events, b.byAt[h.At] = append(h.Events, eventOf(Begin, r)), h
+		h.noGroup = len(message.Lookup(r.Properties, message.PropertyProducerGroup)) == 0
+	}
+}
+
+func (b *Builder) addHalf(r *read.LogRecord) {
+	half, e := halves.Of(&r.Record), eventOf(Begin, r)
+	h, isCopy := b.byKey[half.Key], half.Checks > 0 || half.First >= 0
+	switch {
+	case h != nil && (h.Outcome == GivenUp || h.Outcome == Undecided) && half.Checks == 0 && (half.First < 0 || h.Outcome == GivenUp):
+		e.Kind, h.Outcome, h.marked = Again, Undecided, false
+	case h != nil && isCopy:
+		e.Kind = Check
+	case isCopy:
+		b.noteLate(-1, half.Key)
+		e.Kind, h = Check, b.start(r, half.Key)
+	default: // a producer may use the key of an ended transaction again
+		h = b.start(r, half.Key)
+	}
+	if h == nil {
+		return
+	}
+	b.judge.foldHalf(&r.Record)
+	if halves.Is(&r.Record) {
+		e.number, e.namesFirst, b.byNumber[half.Number] = half.Number, half.First >= 0, h
+	} else {
+		half.Number = -1
+	}
+	if half.First >= 0 && b.byNumber[half.First] == nil {
+		b.byNumber[half.First] = h
+	}
+	h.half, h.At, h.Number, h.Checks = half, r.PhysicalOffset, r.QueueOffset, half.Checks
+	h.Events, b.byAt[h.At] = append(h.Events, e), h
+}
+
+// owner returns the transaction that a commit, a rollback or a give-up ends, or nil.
+func (b *Builder) owner(r *commitlog.Record) *History {
+	h := b.byAt[r.PreparedTransactionOffset]
+	// An import or a conversion may have moved half messages, so a physical offset alone proves nothing.
+	if h != nil && (!h.Half && r.SysFlag.Transaction() != 0 || h.Half && h.half.Born == r.BornTimestamp && h.half.HasBodyOf(r)) {
+		return h
+	}
+	if len(b.byKey) == 0 || !halves.IsOutcome(r) {
+		return nil
+	}
+	if open := b.judge.open.OutcomeOf(r); open != nil {
+		return b.byAt[open.PhysicalOffset]
+	}
+	return b.byKey[halves.KeyOfOutcome(r)]
+}
+
+func (b *Builder) addEnd(r *read.LogRecord) error {
+	h := b.owner(&r.Record)
+	b.judge.restart.addRecord(r)
+	b.judge.foldHalf(&r.Record)
+	if h == nil {
+		b.noteLate(r.PreparedTransactionOffset, "")
+		return nil
+	}
+	kind := Rollback
+	if r.SysFlag.Transaction() == message.FlagCommit {
+		kind, h.Outcome = Commit, Committed
+	} else if h.Outcome != Committed {
+		h.Outcome = RolledBack
+	}
+	h.Events = append(h.Events, eventOf(kind, r))
+	if h.Half && !h.marked {
+		return nil // its op message follows
+	}
+	return b.retire(h)
+}
+
+func (b *Builder) addGiveUp(r *read.LogRecord) {
+	h, half := b.owner(&r.Record), halves.Of(&r.Record)
+	b.judge.foldHalf(&r.Record)
+	if h == nil {
+		key := halves.KeyOfOutcome(&r.Record)
+		b.noteLate(-1, key)
+		if h = b.start(r, key); h == nil {
+			return
+		}
+		h.half.Born, h.half.Number = half.Born, math.MaxInt64
+		if key == halves.NoKey {
+			delete(b.byKey, key)
+		}
+	}
+	if h.Outcome != Committed && h.Outcome != RolledBack {
+		h.Outcome = GivenUp
+	}
+	h.At, h.Checks = r.PhysicalOffset, max(h.Checks, half.Checks)
+	h.Events, b.byAt[h.At] = append(h.Events, eventOf(GiveUp, r)), h
+}
+
+func (b *Builder) addOp(r *read.LogRecord) error {
+	b.judge.foldHalf(&r.Record)
+	for number := range halves.Ended(&r.Record) {
+		h := b.byNumber[number]
+		if h == nil {
+			continue
+		}
+		for i := range h.Events {
+			e := &h.Events[i]
+			isNamed := e.number == number || e.namesFirst && h.half.First == number
+			e.named = e.named || isNamed && r.QueueOffset >= b.judge.saved.Op
+		}
+		if err := b.mark(h, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mark adds an op message. It is the only record of a rollback, and follows each other outcome.
+func (b *Builder) mark(h *History, op *read.LogRecord) error {
+	kind := Mark
+	switch {
+	case h.Outcome != Undecided:
+	case b.judge.damage > h.Begin():
+		h.Outcome = Ended
+		h.Reason.Text = "it was rolled back, unless the damage at " + finding.Decimal(b.judge.damage) + " has destroyed its commit"
+	default:
+		kind, h.Outcome = Rollback, RolledBack
+	}
+	if !h.Has(op.PhysicalOffset) {
+		h.Events = append(h.Events, eventOf(kind, op))
+	}
+	h.marked = true
+	return b.retire(h)
+}
+
+// retire puts an ended transaction into the window, and passes on the one that leaves it.
+func (b *Builder) retire(h *History) error {
+	if h.waits {
+		return nil
+	}
+	old := b.ended[b.next]
+	b.ended[b.next], b.next, h.waits = h, (b.next+1)%window, true
+	if old == nil {
+		return nil
+	}
+	old.waits = false
+	if old.Outcome == GivenUp || old.Outcome == Undecided || b.judge.holdsOpen(old) || b.held.concern(old) {
+		return nil
+	}
+	b.forget(old)
+	return b.pass(old)
+}
+
+func (b *Builder) forget(h *History) {
+	b.hasLeft = true
+	delete(b.live, h)
+	for _, e := range h.Events {
+		if e.IsMessage() || e.Kind == GiveUp {
+			delete(b.byAt, e.At)
+			dropIfOf(b.byNumber, e.number, h)
+		}
+	}
+	dropIfOf(b.byNumber, h.half.First, h)
+	if h.Half {
+		dropIfOf(b.byKey, h.half.Key, h)
+	}
+}
+
+// dropIfOf deletes an entry, unless a later transaction has taken it.
+func dropIfOf[K comparable](m map[K]*History, key K, h *History) {
+	if m[key] == h {
+		delete(m, key)
+	}
+}
+
+// noteLate notes a record that may belong to a forgotten transaction, by the physical offset or the key that it names.
+func (b *Builder) noteLate(at int64, key string) {
+	switch {
+	case b.late == nil || !b.hasLeft:
+	case key != "":
+		b.late.keys[key] = true
+	default:
+		b.late.at[at] = true
+	}
+}
