@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -56,4 +57,28 @@ func storeWithQueues(b *testing.B, queues int) string {
 	}
 	require.NoError(b, s.Close(b.Context()))
 	return dir
+}
+
+// BenchmarkCheckOfTransactions checks a million transactions in 2 GiB. Of ten, one is rolled back; of a thousand, one stays open.
+func BenchmarkCheckOfTransactions(b *testing.B) {
+	for _, dialect := range []string{"3.1", "5.3"} {
+		b.Run(dialect, func(b *testing.B) {
+			dir := b.TempDir()
+			s, err := rocketstore.Open(dir, &rocketstore.Options{Dialect: dialect, Sync: rocketstore.SyncInterval})
+			require.NoError(b, err)
+			body := bytes.Repeat([]byte("payload "), 104)
+			for i := range 1_000_000 {
+				end := prepare(b, s, strconv.Itoa(i), body)
+				end.Commit = i%10 != 0
+				if i%1000 != 1 {
+					_, err = s.EndTransaction(b.Context(), end)
+					require.NoError(b, err)
+				}
+			}
+			require.NoError(b, s.Close(b.Context()))
+			for b.Loop() {
+				require.Zero(b, run(b.Context(), []string{"check", dir}, io.Discard, io.Discard))
+			}
+		})
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -30,22 +30,14 @@ func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 			t.Parallel()
 			dir, want := golden.Unpack(t, name), golden.Load(t, name)
 			before := golden.Snapshot(t, dir)
-			list, findings, _ := rows[look.TxRow](t, "tx", dir)
+			list, _, _ := rows[look.TxRow](t, "tx", dir, "--table")
 			var table []golden.StateRecord
 			for _, r := range list {
 				table = append(table, golden.StateRecord{
 					Number: r.Index, PhysicalOffset: r.ClOffset, Size: r.Size, StoredAt: int32(r.Timestamp), GroupHash: r.GroupHash, State: r.State,
 				})
 			}
-			if len(want.StateTable()) > 0 {
-				require.ElementsMatch(t, want.StateTable(), table)
-			} else { // without a table, tx lists what is open
-				require.Len(t, table, len(want.Derived().OpenTransactions))
-				require.Equal(t, len(table), strings.Count(findings, "is open according to"), findings)
-				for i, tx := range want.Derived().OpenTransactions {
-					require.Equal(t, tx.PhysicalOffset, table[i].PhysicalOffset)
-				}
-			}
+			require.ElementsMatch(t, want.StateTable(), table)
 			redo, _, _ := rows[look.RedoRow](t, "tx", dir, "--redo")
 			var units []golden.Unit
 			for _, r := range redo {
@@ -82,21 +74,13 @@ func TestTransactionsOfAStoreThatWasMovedAreListedFromBoth(t *testing.T) {
 	halves, _, _ := rows[look.TxRow](t, "tx", dir)
 	require.NotEmpty(t, halves)
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "transaction"), os.DirFS(filepath.Join(old, "transaction"))))
-	table, _, _ := rows[look.TxRow](t, "tx", old)
-	both, _, _ := rows[look.TxRow](t, "tx", dir)
-	require.Len(t, both, len(table)+len(halves))
-	for i, r := range both[len(table):] {
-		require.True(t, r.Half)
-		require.Equal(t, halves[i].ClOffset, r.ClOffset)
+	inTable, _, _ := rows[look.TxRow](t, "tx", old, "--open")
+	both, _, status := rows[look.TxRow](t, "tx", dir)
+	require.Equal(t, cli.StatusFindings, status)
+	require.Len(t, both, len(inTable)+len(halves))
+	for _, r := range both {
+		require.Equal(t, r.Half, r.Outcome != transactions.Lost, "this log lacks the messages of the table")
 	}
-	for _, r := range both[:len(table)] {
-		require.False(t, r.Half)
-	}
-	open, _, _ := rows[look.TxRow](t, "tx", dir, "--open")
-	require.Less(t, len(open), len(both))
-	_, text, _ := call(t, "tx", dir)
-	require.Regexp(t, `Z half +`, text)
-	require.Regexp(t, `Z committed +`, text)
 }
 
 func commitExported(t *testing.T, out string, moved []transfer.CopiedTransaction, want *golden.Expected) {

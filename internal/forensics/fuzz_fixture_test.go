@@ -133,7 +133,7 @@ func FuzzVerbsOfFixtures(f *testing.F) {
 		s, err := stat.Run(t.Context(), d, stat.Options{}, c.add)
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, s.Log.Records, int64(0))
-		for _, list := range []iter.Seq2[transactions.Transaction, error]{transactions.InStateTable(t.Context(), d, c.add), transactions.OpenHalves(t.Context(), d, c.add)} {
+		for _, list := range []iter.Seq2[transactions.Transaction, error]{transactions.InStateTable(t.Context(), d, c.add), transactions.List(t.Context(), d, transactions.Query{}, c.add)} {
 			for tx, err := range list {
 				require.NoError(t, err)
 				require.GreaterOrEqual(t, tx.Number, int64(0))

@@ -12,13 +12,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 )
 
-// openOnes returns the open transactions from the state table and from the findings.
+// openOnes counts the open transactions, and returns the findings.
 func openOnes(t *testing.T, dir string) (rows int, c *collector) {
 	t.Helper()
 	c = &collector{}
-	for tx, err := range transactions.InStateTable(t.Context(), open(t, dir), c.add) {
+	for tx, err := range transactions.List(t.Context(), open(t, dir), transactions.Query{}, c.add) {
 		require.NoError(t, err)
-		if tx.Open() {
+		if tx.History.Open {
 			rows++
 		}
 	}
@@ -32,17 +32,16 @@ func TestLostTransactionFilesAreFoundByTheLog(t *testing.T) {
 	want, _ := openOnes(t, good)
 	require.Positive(t, want)
 	for _, tt := range []struct {
-		name         string
-		do           func(h *harm)
-		state, redo  bool // is found missing
-		told         int  // open transactions reported without a table
-		severityOfTx finding.Severity
+		name        string
+		do          func(h *harm)
+		state, redo bool // is found missing
+		told        int  // open transactions reported without a table
 	}{
-		{"all", func(h *harm) { h.Remove("transaction") }, true, true, want, finding.Warning},
-		{"all and the index", func(h *harm) { h.Remove("transaction"); h.Remove("index") }, true, true, want, finding.Warning},
-		{"redo log", func(h *harm) { h.Remove("transaction/redolog") }, false, true, 0, ""},
-		{"table", func(h *harm) { h.Remove("transaction/statetable") }, true, false, want, finding.Warning},
-		{"all by a kill", func(h *harm) { h.Remove("transaction"); h.Write("abort", "") }, false, false, want, finding.Info},
+		{"all", func(h *harm) { h.Remove("transaction") }, true, true, want},
+		{"all and the index", func(h *harm) { h.Remove("transaction"); h.Remove("index") }, true, true, want},
+		{"redo log", func(h *harm) { h.Remove("transaction/redolog") }, false, true, 0},
+		{"table", func(h *harm) { h.Remove("transaction/statetable") }, true, false, want},
+		{"all by a kill", func(h *harm) { h.Remove("transaction"); h.Write("abort", "") }, false, false, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := planted.New(t, golden.Copy(t, good))
@@ -50,11 +49,12 @@ func TestLostTransactionFilesAreFoundByTheLog(t *testing.T) {
 			found := countKinds(check(t, open(t, h.Dir), checker.Options{}))
 			require.Equal(t, tt.state, found[finding.MissingState] > 0, "%v", found)
 			require.Equal(t, tt.redo, found[finding.MissingRedo] > 0, "%v", found)
-			_, c := openOnes(t, h.Dir)
+			listed, c := openOnes(t, h.Dir)
+			require.Equal(t, want, listed)
 			n := 0
 			for _, f := range c.all {
 				if f.Kind == finding.MissingState {
-					require.Equal(t, tt.severityOfTx, f.Severity)
+					require.Equal(t, finding.Warning, f.Severity)
 					n++
 				}
 			}

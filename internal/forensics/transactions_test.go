@@ -31,15 +31,9 @@ func TestTransactionsOfGoldenStores(t *testing.T) {
 			}
 			kinds := make(map[finding.Kind]int)
 			count := func(f finding.Finding) { kinds[f.Kind]++ }
-			n, withoutTable := 0, 0
+			n := 0
 			for tx, err := range transactions.InStateTable(t.Context(), d, count) {
 				require.NoError(t, err)
-				if len(exp.StateTable()) == 0 { // the open ones come from the redo log
-					require.Equal(t, messages[tx.CommitOffset].MsgID, tx.MsgID)
-					require.True(t, tx.Open())
-					withoutTable++
-					continue
-				}
 				want := exp.StateTable()[n]
 				require.Equal(t, want.Number, tx.Number)
 				require.Equal(t, want.PhysicalOffset, tx.CommitOffset)
@@ -55,15 +49,11 @@ func TestTransactionsOfGoldenStores(t *testing.T) {
 				require.Equal(t, m.Topic, tx.Topic)
 				require.Equal(t, m.MsgID, tx.MsgID)
 				require.Equal(t, m.StoreTimestamp, tx.StoreTimestamp)
-				require.Equal(t, want.State == 4, tx.Open())
+				require.Equal(t, want.State, int32(tx.State))
 			}
 			require.Len(t, exp.StateTable(), n)
 			if want, ok := renumbered[base]; ok {
 				require.Equal(t, want, kinds[finding.Renumbered])
-			}
-			if base == "missing-statetable" {
-				require.Equal(t, 10, withoutTable)
-				require.Equal(t, map[finding.Kind]int{finding.MissingState: 10}, kinds)
 			}
 			if base == "clean" || base == "abort" || base == "mid-transaction" {
 				require.Empty(t, kinds)
@@ -97,11 +87,11 @@ func TestHalfTransactionsOfGoldenStores(t *testing.T) {
 		d := open(t, dir)
 		require.False(t, d.HasStateTable())
 		var got []rocketstore.OpenTransaction
-		for tx, err := range transactions.OpenHalves(t.Context(), d, func(finding.Finding) {}) {
+		for tx, err := range transactions.List(t.Context(), d, transactions.Query{Unfinished: true}, func(finding.Finding) {}) {
 			require.NoError(t, err)
 			require.Equal(t, "GoldenTx", tx.Topic)
 			require.Equal(t, "GoldenTxGroup", tx.Group)
-			require.True(t, tx.Open())
+			require.True(t, tx.History.Open)
 			got = append(got, rocketstore.OpenTransaction{
 				Number: tx.Number, PhysicalOffset: tx.CommitOffset, Size: tx.Size, StoreTimestamp: tx.StoreTimestamp, GroupHash: tx.GroupHash,
 			})

@@ -223,7 +223,7 @@ func TestACommitWithoutItsOpMessageHasEndedTheTransaction(t *testing.T) {
 		w.zero(commit.PhysicalOffset + int64(commit.Size))
 
 		for _, mode := range []func(*rocketstore.Options){looking, holding, holding, running} {
-			require.Empty(w, valuesOf(w.T, transactions.OpenHalves(w.Context(), w.inspect(), func(finding.Finding) {})))
+			require.Empty(w, valuesOf(w.T, transactions.Unfinished(w.Context(), w.inspect(), func(finding.Finding) {})))
 			w.reopen(mode)
 			require.Empty(w, valuesOf(w.T, w.OpenTransactions(w.Context())))
 			synctest.Wait()
@@ -465,7 +465,7 @@ func TestASkippedOpMessageReopensNoCommit(t *testing.T) {
 	for way, skip := range map[string]func(w *workshop){
 		"repair": func(w *workshop) {
 			w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Skip(w.Context()) })
-			for open, err := range transactions.OpenHalves(w.Context(), w.inspect(), func(finding.Finding) {}) {
+			for open, err := range transactions.Unfinished(w.Context(), w.inspect(), func(finding.Finding) {}) {
 				require.NoError(w, err)
 				require.Zero(w, open.Number, "only the older one is open for the tools")
 			}
