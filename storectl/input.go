@@ -41,6 +41,10 @@ func storePaths(cmd *cobra.Command) []storePath {
 		if flagText(cmd, "in-place") == "true" && !dry {
 			return []storePath{{path: first, need: input.Open}}
 		}
+	case "pending commit", "pending rollback", "pending retry", "pending cancel":
+		if !dry && !cmd.Flags().Changed("namesrv") {
+			return []storePath{{path: first, need: input.Open}}
+		}
 	case "put":
 		return []storePath{{path: first, need: input.Put}}
 	case "follow":

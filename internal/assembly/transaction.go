@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/halftx"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
@@ -42,6 +43,15 @@ func (s *Store) EndTransaction(ctx context.Context, e transaction.End) (change.R
 		err = cmp.Or(s.writer.AwaitSync(ctx, service.AllChanges), err)
 	}
 	return res, err
+}
+
+// EndGivenUp is [halftx.Engine.EndGivenUp]. Call it through [Store.Durably].
+func (s *Store) EndGivenUp(ctx context.Context, offsets []int64, commit bool) ([]error, error) {
+	e, ok := s.engine.(*halftx.Engine)
+	if !ok {
+		return nil, errors.New("a store with a state table cannot end the given-up transactions of a half topic")
+	}
+	return e.EndGivenUp(ctx, offsets, commit)
 }
 
 // ReviewTransactions makes [Store.OpenTransactions] reflect every earlier end. In a follower, that includes the outcomes whose op

@@ -127,6 +127,8 @@ const (
 	AdministerGroup int32 = 29001
 	// SendSpreadBatch is our own SendBatchMessage for many queues of a topic; see FieldTakesSpread and package batchbody.
 	SendSpreadBatch int32 = 29002
+	// AdministerPending is our own request for "storectl pending commit" and the like; see package pendingadmin.
+	AdministerPending int32 = 29003
 )
 
 // Response codes.

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/client/groupadmin"
+	"github.com/rocketstore/rocketstore/internal/client/pendingadmin"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
@@ -40,6 +41,16 @@ func administerGroup(ctx context.Context, x *call) (*remoting.Command, error) {
 		announceReset(x, &core.ResetRequest{Topic: r.Topic, Group: r.Group, Time: r.Time, Force: true}, core.PositionsOf(&rows[0]), members)
 	}
 	return x.json(rows)
+}
+
+func administerPending(ctx context.Context, x *call) (*remoting.Command, error) {
+	var r pendingadmin.Request
+	x.invalid = json.Unmarshal(x.req.Body, &r)
+	results, err := x.core.Admin.ChangePending(ctx, &x.who, &r)
+	if err != nil {
+		return nil, err
+	}
+	return x.json(results)
 }
 
 // announceReset sends new offsets to the members of a group, and returns them as a table.

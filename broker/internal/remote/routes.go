@@ -73,6 +73,7 @@ var routes = map[int32]routing{
 	remoting.ViewMessageByID:         {handle: viewMessage},
 	remoting.QueryConsumeQueue:       {handle: queueUnits},
 	remoting.ResumeCheckHalfMessage:  {handle: resumeCheck},
+	remoting.AdministerPending:       {handle: administerPending},
 	remoting.GetMinOffset:            {handle: status(queueBound)},
 	remoting.GetMaxOffset:            {handle: status(queueBound)},
 	remoting.SearchOffsetByTimestamp: {handle: status(searchOffset)},

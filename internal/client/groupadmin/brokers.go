@@ -16,7 +16,7 @@ import (
 // Send carries out a request on each master that the name servers know, or on those of one cluster or broker name.
 // A broker that fails does not stop the others. remark receives what RocketMQ has left undone.
 func Send(ctx context.Context, c *client.Client, only string, r *Request, remark func(string)) (rows []Row, err error) {
-	brokers, err := findBrokers(ctx, c, only)
+	brokers, err := FindBrokers(ctx, c, only)
 	for _, b := range brokers {
 		found, failure := sendTo(ctx, c, b.Addrs[route.MasterID], r, func(text string) { remark("broker " + b.BrokerName + ": " + text) })
 		if failure != nil {
@@ -31,7 +31,8 @@ func Send(ctx context.Context, c *client.Client, only string, r *Request, remark
 	return rows, err
 }
 
-func findBrokers(ctx context.Context, c *client.Client, only string) (found []route.BrokerData, _ error) {
+// FindBrokers returns the brokers that the name servers know, or those of one cluster or broker name.
+func FindBrokers(ctx context.Context, c *client.Client, only string) (found []route.BrokerData, _ error) {
 	var resp *remoting.Command
 	err := client.ErrNoNameServer
 	for _, addr := range c.Options().NameServers {

@@ -57,6 +57,9 @@ type Engine struct {
 	stripes [64]service.Turn
 	// ending holds, for each stripe that is storing an outcome, a physical offset before that, plus one.
 	ending [64]atomic.Int64
+	// endingGivenUp is held from the last test whether transactions are still given up until their ends are stored.
+	endingGivenUp service.Turn
+	restores      atomic.Int64 // counts the calls of Restore
 	// pending is the progress that is stored once the log is durable up to pendingEnd; guarded by reading.
 	pending    halves.Progress
 	pendingEnd int64
@@ -85,6 +88,7 @@ func New(store service.Store, o Options) *Engine {
 	e.makeStripes()
 	e.lostMessages.Store(o.LostMessages)
 	e.takeover = takeover{moving: service.NewTurn(), reading: service.NewTurn()}
+	e.endingGivenUp = service.NewTurn()
 	e.rounds = newRounds(e, o.Checks)
 	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, halves.OpTag, message.PropertyWait, "true") // constants are valid
 	if o.ReplayPostponed {
@@ -280,27 +284,33 @@ func (e *Engine) halfMessage(t transaction.End) (commitlog.Record, mappedfile.Vi
 	return r, v, err
 }
 
-// commit appends a half message to its real queue, with its properties unchanged, or to the timer.
-func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset int64, h *halves.Half) (res change.Result, err error) {
+// commit appends a half message to its real queue, or to the timer.
+func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset int64, h *halves.Half) (change.Result, error) {
+	m, queue, err := e.committed(m, preparedOffset)
+	if err != nil {
+		return change.Result{}, err
+	}
+	return e.appendOutcome(ctx, &m, queue, h)
+}
+
+// committed returns the commit of a half message, with its properties unchanged, and the queue for it.
+func (e *Engine) committed(m message.Message, preparedOffset int64) (_ message.Message, _ *consumequeue.Queue, err error) {
 	topic, id, ok := derive.RealQueue(m.Properties)
 	if !ok {
-		return res, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
+		return m, nil, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
 	}
 	m.Topic, m.QueueID = topic, e.store.Encoder().ArrivalQueue(topic, id)
 	if err := e.store.Encoder().Compacted.Check(&m, 0); err != nil {
-		return res, err
+		return m, nil, err
 	}
 	m.SysFlag, m.PreparedTransactionOffset = m.SysFlag.WithTransaction(message.FlagCommit), preparedOffset
 	if e.Timed != nil && strings.Contains(string(m.Properties), "TIMER_DE") {
 		if m, err = e.Timed(m); err != nil {
-			return res, err
+			return m, nil, err
 		}
 	}
 	queue, err := e.store.Encoder().Queue(m.Topic, m.QueueID)
-	if err != nil {
-		return res, err
-	}
-	return e.appendOutcome(ctx, &m, queue, h)
+	return m, queue, err
 }
 
 // appendOutcome stores the message that ends a transaction and its op message as one change, so that no new leader

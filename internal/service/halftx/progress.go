@@ -156,6 +156,9 @@ func (e *Engine) Save() error {
 
 // Restore waits for the running ends and checks, and starts again at the stored progress.
 func (e *Engine) Restore() error {
+	e.endingGivenUp.Lock()
+	defer e.endingGivenUp.Unlock()
+	e.restores.Add(1)
 	for i := range e.stripes {
 		e.stripes[i].Lock()
 		defer e.stripes[i].Unlock()

@@ -64,6 +64,11 @@ var commonFlags = map[string]string{
 	"group resume":  "group namesrv",
 	"group status":  "group topic namesrv",
 
+	"pending cancel":   "kind group topic key id dry-run all namesrv",
+	"pending commit":   "kind group topic key id dry-run all namesrv",
+	"pending retry":    "kind group topic key id dry-run all namesrv",
+	"pending rollback": "kind group topic key id dry-run all namesrv",
+
 	"members add":      "peers",
 	"members recover":  "new-group plain peers self",
 	"members remove":   "peers",

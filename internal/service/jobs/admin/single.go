@@ -24,6 +24,10 @@ type whereabouts struct {
 	letters []backlog.Copy
 }
 
+func (w *whereabouts) isEmpty() bool {
+	return len(w.jobs)+len(w.unread)+len(w.pulled)+len(w.letters) == 0
+}
+
 // Cancel ends a job in any state.
 func Cancel(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
 	return q.ChangeJob(ctx, id, func(j *jobs.Joint, e *jobs.Edit) error {
@@ -32,22 +36,26 @@ func Cancel(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
 			return err
 		}
 		j.Use = reserve.Removal
-		for _, open := range w.jobs {
-			if err := cancelJob(e, open); err != nil {
-				return err
-			}
-		}
-		for _, at := range w.unread {
-			e.CancelUnread(e.Group.ByKey[at.QueueKey], at.Offset)
-		}
-		for _, retry := range w.pulled {
-			j.EndCopy(retry.Place)
-		}
-		for _, letter := range w.letters {
-			endLetters(e, pops.MarkLetterCancelled, letter.At)
-		}
-		return nil
+		return cancelAll(j, e, w)
 	})
+}
+
+func cancelAll(j *jobs.Joint, e *jobs.Edit, w *whereabouts) error {
+	for _, open := range w.jobs {
+		if err := cancelJob(e, open); err != nil {
+			return err
+		}
+	}
+	for _, at := range w.unread {
+		e.CancelUnread(e.Group.ByKey[at.QueueKey], at.Offset)
+	}
+	for _, retry := range w.pulled {
+		j.EndCopy(retry.Place)
+	}
+	for _, letter := range w.letters {
+		endLetters(e, pops.MarkLetterCancelled, letter.At)
+	}
+	return nil
 }
 
 // cancelJob finishes a job in the log. If a worker has it, its key stays taken until the worker answers or its time is over.
@@ -90,10 +98,8 @@ func RetryNow(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
 				refusal = fmt.Errorf("%w: it is running", ErrNotWaiting)
 			}
 			isRetrying = isRetrying || stage == backlog.Failed
-			if open.State == board.Delayed && open.Deadline > j.View.Now {
-				e.Delay(open, open.Until(j.View.Now))
-			}
 		}
+		endWaits(e, w.jobs, j.View.Now)
 		switch {
 		case isRetrying || len(w.pulled) > 0:
 			return j.CopyRetries(ctx, e.Group.Key, w.pulled)
@@ -101,16 +107,33 @@ func RetryNow(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
 			return refusal
 		}
 		j.Use = reserve.None
-		if err := redriveLetter(j, e, w.letters[0]); err != nil {
-			return err
-		}
-		endLetters(e, pops.MarkLetterRedriven, w.letters[0].At)
-		return nil
+		return redriveAlone(j, e, w.letters[0])
 	})
+}
+
+// redriveAlone redrives one dead letter, and leaves the others.
+func redriveAlone(j *jobs.Joint, e *jobs.Edit, letter backlog.Copy) error {
+	if err := redriveLetter(j, e, letter); err != nil {
+		return err
+	}
+	endLetters(e, pops.MarkLetterRedriven, letter.At)
+	return nil
 }
 
 // find returns the whereabouts of a job, or an error if it has none.
 func find(ctx context.Context, j *jobs.Joint, g *jobs.Group, id backlog.ID) (*whereabouts, error) {
+	w, err := findInQueues(g, id)
+	if err == nil {
+		err = findOthers(ctx, j, g, id, w)
+	}
+	if err == nil && w.isEmpty() {
+		err = fmt.Errorf("%w: the job is unknown or finished", reader.ErrNotFound)
+	}
+	return w, err
+}
+
+// findInQueues returns the records of a job that lie in the queues of its group.
+func findInQueues(g *jobs.Group, id backlog.ID) (*whereabouts, error) {
 	places, err := g.CopiesOf(id)
 	if err != nil {
 		return nil, err
@@ -125,12 +148,6 @@ func find(ctx context.Context, j *jobs.Joint, g *jobs.Group, id backlog.ID) (*wh
 		} else {
 			w.unread = append(w.unread, at)
 		}
-	}
-	if err := findOthers(ctx, j, g, id, w); err != nil {
-		return nil, err
-	}
-	if len(places)+len(w.pulled)+len(w.letters) == 0 {
-		return nil, fmt.Errorf("%w: the job is unknown or finished", reader.ErrNotFound)
 	}
 	return w, nil
 }

@@ -35,41 +35,66 @@ The list and the filters use the topic that the producer named. --since and --un
 time of the listed record. A running broker saves its progress every few seconds, so the list can
 have messages that it has just finished.`
 
+// pendingFlags holds the flags that choose pending messages.
+type pendingFlags struct {
+	reading       stores.Reading
+	selection     records.Selection
+	groups, kinds flags.Several[string]
+}
+
+func (p *pendingFlags) addTo(cmd *cobra.Command, kinds []string) {
+	p.reading.AddTo(cmd)
+	p.selection.AddTo(cmd)
+	cmd.Flag("cursor").Hidden = true
+	flags.AddSeveral(cmd, &p.groups, "group", "only messages of this consumer group, or transactions of this producer group")
+	flags.AddSeveral(cmd, &p.kinds, "kind", "only this kind: "+strings.Join(kinds, ", "))
+}
+
+func (p *pendingFlags) prepare(a *cli.App) error {
+	if p.selection.Cursor != "" {
+		return errors.New("pending has no --cursor, because old messages can become pending: use --from to skip a part of the log")
+	}
+	return p.selection.Prepare(a)
+}
+
+func (p *pendingFlags) query() pending.Query {
+	return pending.Query{Filter: p.selection.Filter, Groups: p.groups, Kinds: p.kinds, Range: p.selection.Range}
+}
+
 func pendingVerb(a *cli.App) *cobra.Command {
-	var r stores.Reading
-	var s records.Selection
-	var groups, kinds flags.Several[string]
+	var chosen pendingFlags
 	var body, format string
 	cmd := &cobra.Command{
 		Use:   "pending DIR",
 		Short: "List timers, retries, dead letters and other unfinished messages",
 		Long:  pendingHelp,
-		Args:  cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if s.Cursor != "" {
-				return errors.New("pending has no --cursor, because old messages can become pending: use --from to skip a part of the log")
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return fmt.Errorf("unknown arguments %q: want DIR, or one of commit, rollback, retry and cancel before DIR", args)
 			}
-			if err := s.Prepare(a); err != nil {
+			return cobra.ExactArgs(1)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := chosen.prepare(a); err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *read.Dir) error {
+			return stores.Read(a, &chosen.reading, args[0], func(d *read.Dir) error {
 				defer stores.PrintReadTime(a, d, time.Now())
-				p, err := records.NewPendingPrinter(a, d, format, body, &s.Decoding)
+				p, err := records.NewPendingPrinter(a, d, format, body, &chosen.selection.Decoding)
 				if err != nil {
 					return err
 				}
 				defer p.Warn()
 				stores.WarnOfUnread(a, d, "", nil)
-				return printPending(cmd.Context(), a, p, &s, pending.Query{Filter: s.Filter, Groups: groups, Kinds: kinds, Range: s.Range})
+				return printPending(cmd.Context(), a, p, &chosen.selection, chosen.query())
 			})
 		},
 	}
-	r.AddTo(cmd)
-	s.AddTo(cmd)
-	cmd.Flag("cursor").Hidden = true
-	flags.AddSeveral(cmd, &groups, "group", "only messages of this consumer group, or transactions of this producer group")
-	flags.AddSeveral(cmd, &kinds, "kind", "only this kind: "+strings.Join(append(pending.Kinds(), pending.Retrying), ", "))
+	chosen.addTo(cmd, append(pending.Kinds(), pending.Retrying))
 	records.AddPrintFlags(cmd, &body, &format)
+	for _, v := range changeVerbs() {
+		cmd.AddCommand(v.command(a))
+	}
 	return cmd
 }
 
