@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/access"
+	"github.com/rocketstore/rocketstore/internal/service/halftx"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -138,6 +139,11 @@ func (c *Transactions) Resume(ctx context.Context, who *Caller, id string) error
 	queue, err := strconv.ParseInt(text, 10, 32)
 	if m.Topic != names.GiveUpTopic || err != nil {
 		return fmt.Errorf("message %s is not an abandoned transaction: want the offset id of a message in %s", id, names.GiveUpTopic)
+	}
+	if engine, ok := c.parts().Transactions().(*halftx.Engine); ok {
+		if err := engine.CheckGivenUp(ctx, offset); err != nil {
+			return fmt.Errorf("message %s cannot be resumed, unless it is still given up: %w", id, err)
+		}
 	}
 	m.Topic, m.QueueID, m.SysFlag = origin.Topic(m.Topic, m.Properties), int32(queue), m.SysFlag.WithTransaction(message.FlagPrepared)
 	m.Properties = m.Properties.Delete(message.PropertyTransactionCheckTimes).Delete(message.PropertyPreparedQueueOffset)

@@ -65,6 +65,25 @@ func (e *Engine) EndGivenUp(ctx context.Context, offsets []int64, commit bool) (
 	return failures, err
 }
 
+// CheckGivenUp returns [transaction.ErrAlreadyEnded] if the log shows an end of the given-up transaction at a physical offset.
+func (e *Engine) CheckGivenUp(ctx context.Context, at int64) error {
+	waiting := halves.NewGivenUp()
+	err := e.withGivenUp(at, func(r *commitlog.Record) error {
+		waiting.Add(r)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := e.foldLog(ctx, waiting, at); err != nil && !errors.Is(err, errEndDeleted) {
+		return err
+	}
+	if !waiting.Has(at) {
+		return transaction.ErrAlreadyEnded
+	}
+	return nil
+}
+
 // withGivenUp calls f with the given-up record at a physical offset.
 func (e *Engine) withGivenUp(at int64, f func(*commitlog.Record) error) error {
 	r, v, err := e.store.Reader().Find(at)

@@ -45,6 +45,7 @@
 // Every eleventh changes retention in the open store: -sim.from=6 -sim.stride=11.
 // In every thirteenth, workers go by priority: -sim.from=8 -sim.stride=13.
 // In one of 31, they use Run, Fail, Postpone, TryReceive and Resume, and single jobs are listed, cancelled and retried: -sim.from=3 -sim.stride=31.
+// Those also have the changes of "storectl pending", which end given-up transactions too.
 //
 // One in 37 has Retention.Topic: jobs are dropped once finished, and a topic stays for ever, within a limit: -sim.from=7 -sim.stride=37.
 //

@@ -225,8 +225,12 @@ func (w *world) cancelJob() {
 	if !ok {
 		return
 	}
+	w.cancelWith(c, j, func() error { return c.local().Cancel(w.ctx, j.id()) })
+}
+
+func (w *world) cancelWith(c *crew, j *job, cancel func() error) {
 	_, mustNot := w.isKnown(c, j)
-	err := c.local().Cancel(w.ctx, j.id())
+	err := cancel()
 	w.say("%s: Cancel #%d: %v", c.name, j.Flag, err)
 	w.observe()
 	if errors.Is(err, rocketstore.ErrNotFound) {

@@ -71,6 +71,7 @@ func drawHistory(seed uint64) []step {
 	}
 	if usesHandles(seed) {
 		all = append(all, handleOperations()...)
+		all = append(all, operatorOperations()...)
 	}
 	if usesLight(seed) {
 		all = append(all, lightOperations()...)

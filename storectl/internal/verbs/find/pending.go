@@ -33,7 +33,9 @@ ERROR is the text with which a worker of package workqueue has last failed the j
 transaction it is the history, if that is unusual.
 The list and the filters use the topic that the producer named. --since and --until go by the store
 time of the listed record. A running broker saves its progress every few seconds, so the list can
-have messages that it has just finished.`
+have messages that it has just finished.
+
+The verbs commit, rollback, retry and cancel change the messages that the same filters list.`
 
 // pendingFlags holds the flags that choose pending messages.
 type pendingFlags struct {

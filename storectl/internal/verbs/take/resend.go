@@ -40,9 +40,10 @@ count of 0.
 --namesrv sends through brokers, and DIR may be in use. --in-place appends to the stopped store in
 DIR. --dry-run only lists the messages.
 
-Dead letters stay where they are, so a second run sends them again. With --cursor FILE, the same
-command resumes instead, and sends nothing once it is complete. After a kill, up to 256 messages
-may be sent twice. Messages that were stored after the first call are never sent.
+Dead letters stay where they are, so a second run or a redrive sends them again; "storectl pending
+retry" gives each back once. With --cursor FILE, the same command resumes instead, and sends nothing
+once it is complete. After a kill, up to 256 messages may be sent twice. Messages that were stored
+after the first call are never sent.
 
 The exit status is 1 if a broker has stored a message without confirming its flush or replication.
 Such a message counts as sent.`
@@ -272,6 +273,10 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, req re
 			if s.Limit == 0 || totals.Sent < s.Limit {
 				a.Remarks(s.Chosen.UnmetKeys())
 			}
+		}
+		if len(r.groups) > 0 && totals.Sent > 0 && r.toGroup+r.toTopic == "" {
+			a.Remark(`the letters stay dead, so a redrive sends them again: "storectl pending cancel --kind dead" ends them, ` +
+				`and "storectl pending retry" does both in one step`)
 		}
 		if totals.Guessed != "" {
 			a.Remark("the store does not show how group " + totals.Guessed + " consumes: push consumers and work queues read " +
