@@ -65,11 +65,11 @@ func TestAdministrationSparesTheCopiesOfADeniedTopic(t *testing.T) {
 			u.mayNot(deletion(retries))
 			u.mayNot(creation(retries, ""))
 			u.mayNot(deletion("%DLQ%Clerks"))
+			u.mayNot(withBody(remoting.AdministerPending, `{"verb":"cancel"}`))
 		}
 		for _, req := range []*remoting.Command{
 			deletion("%RETRY%pay_roll"), deletion("%DLQ%pay_roll"), deletion("%LMQ%a"), creation("%DLQ%pay_roll", ""),
 			with(remoting.DeleteSubscriptionGroup, "groupName", "Clerks", "cleanOffset", "true"), withBody(remoting.CreateSubscriptionGroup, `{"groupName":"Clerks"}`),
-			withBody(remoting.AdministerPending, `{"verb":"cancel"}`),
 			groupVerb("delete", "pay_roll", ""), groupVerb("pause", "Clerks", ""), groupVerb("reset", "pay_roll", "%DLQ%pay_roll"),
 			with(remoting.CloneGroupOffset, "srcGroup", "Clerks", "destGroup", "pay_roll"),
 			with(remoting.CloneGroupOffset, "srcGroup", "Shop", "destGroup", "pay_roll", "topic", "%RETRY%pay_roll"),
