@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -107,7 +109,7 @@ func inBothWays(t *testing.T, name string, newStore func(*testing.T) string, tes
 			t.Run("change", func(t *testing.T) { // its end stops the broker
 				way := "--json"
 				if where == "broker" {
-					way = "--namesrv=" + startBroker(t, append(strings.Fields(exampleSizes+" --set fileReservedTime=1000000"), "--store", dir)...)
+					way = "--namesrv=" + startBroker(t, append(strings.Fields(exampleSizes), "--store", dir)...)
 				}
 				test(t, dir, way)
 			})
@@ -140,21 +142,22 @@ func TestPendingVerbsChangeTheChosenMessagesOnce(t *testing.T) {
 		require.Equal(t, []string{"tx-0"}, queuedBodies(t, dir, "Payments"))
 		require.Equal(t, []string{"timer timer-1", "transaction tx-2", "timer timer-2", "dead dead-2"},
 			pendingKinds(t, dir, "--kind", "timer", "--kind", "transaction", "--kind", "dead"))
-		require.Empty(t, pendingKinds(t, dir, "--key", "failed-0", "--key", "running-0"))
+		require.Equal(t, []string{"unacknowledged failed-2", "unacknowledged running-2"},
+			pendingKinds(t, dir, "--key", "failed-0", "--key", "running-0", "--key", "failed-2", "--key", "running-2"))
 		require.Contains(t, succeed(t, "group", "redrive", dir, "-g", "billing", "--json"), `"redriven":1`)
 		s, err := rocketstore.Open(dir, nil)
 		require.NoError(t, err)
 		q, err := workqueue.Open(s, "Orders", "billing", nil)
 		require.NoError(t, err)
 		var got []string
-		for len(got) < 5 {
+		for len(got) < 3 {
 			jobs, err := q.Receive(t.Context(), 10)
 			require.NoError(t, err)
 			for _, j := range jobs {
 				got = append(got, string(j.Message.Body))
 			}
 		}
-		require.ElementsMatch(t, []string{"dead-1", "dead-2", "failed-1", "running-1", "running-2"}, got)
+		require.ElementsMatch(t, []string{"dead-1", "dead-2", "failed-1"}, got)
 		require.NoError(t, q.Close(t.Context()))
 		require.NoError(t, s.Close(t.Context()))
 	}
@@ -171,8 +174,11 @@ func (silentProducers) Check(context.Context, rocketstore.CheckRequest) error { 
 func storeWithGivenUp(t *testing.T) string {
 	t.Helper()
 	dir := golden.TempDir(t)
+	now := time.Now()
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(now) - time.Hour) // or a broker's retention would take the messages
 		o := waitingOptions("4.9")
+		o.Logger = slog.New(slog.DiscardHandler)
 		o.Checks = rocketstore.Checks{Checker: silentProducers{}, Max: 2}
 		s, err := rocketstore.Open(dir, o)
 		require.NoError(t, err)
@@ -256,6 +262,31 @@ func TestPendingVerbsFinishWhatRocketMQHasLeft(t *testing.T) {
 		require.Equal(t, left, pendingKinds(t, dir), name)
 		requireNoWarning(t, dir)
 	}
+	status, out, errOut := call(t, "pending", "cancel", golden.UnpackMode(t, "pop-kv-5.3.3"), "--all")
+	require.Equal(t, cli.StatusTrouble, status, out)
+	require.Contains(t, errOut, "the POP state is in a RocksDB database")
+}
+
+func TestPendingCommitDeliversNoTransactionAgainThatRocketMQHasLeftOpen(t *testing.T) {
+	t.Parallel()
+	dir := golden.Unpack(t, "rocketmq-5.3.3/clean")
+	commits := func() []string {
+		found, _, _ := rows[map[string]any](t, "cat", dir, "--transaction", "commit")
+		var ids []string
+		for _, row := range found {
+			ids = append(ids, fmt.Sprint(row["properties"].(map[string]any)[message.PropertyUniqueKey]))
+		}
+		return slices.Sorted(slices.Values(ids))
+	}
+	before := commits()
+	_, out, errOut := call(t, "pending", "commit", dir, "--all")
+	require.Contains(t, errOut, "it is rolled back already")
+	after := commits()
+	require.Greater(t, len(after), len(before))
+	require.Less(t, len(after)-len(before), strings.Count(out, "committed"))
+	require.Equal(t, slices.Compact(slices.Clone(after)), after)
+	changePending(t, "rollback --all", dir)
+	require.Empty(t, pendingKinds(t, dir, "--kind", "transaction"))
 }
 
 func TestPendingChangesMoreMessagesThanOneRequestHolds(t *testing.T) {

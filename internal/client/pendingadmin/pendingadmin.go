@@ -31,6 +31,8 @@ type Target struct {
 	PhysicalOffset int64  `json:"physicalOffset"`
 	StoreTimestamp int64  `json:"storeTimestamp"`
 	StoreHost      string `json:"storeHost"`
+	// Delivered marks an open transaction whose commit the log has already. Ending it then stores no second one.
+	Delivered bool `json:"delivered,omitempty"`
 	// Group is the consumer group of a job, a retry or a dead letter.
 	Group string `json:"group,omitempty"`
 	// Topic and QueueOffset are the place at which the group has read a job. For a light queue or a batch, the record does not show that.

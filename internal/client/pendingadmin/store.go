@@ -81,7 +81,8 @@ func (r *run) begin(ctx context.Context, i int, t *Target) Result {
 		r.givenUp[i] = rec.PhysicalOffset
 	case endsTransaction:
 		group := string(message.Lookup(rec.Properties, message.PropertyProducerGroup))
-		end := transaction.End{ProducerGroup: group, PreparedOffset: rec.PhysicalOffset, Number: rec.QueueOffset, Commit: r.verb == Commit}
+		end := transaction.End{ProducerGroup: group, PreparedOffset: rec.PhysicalOffset, Number: rec.QueueOffset}
+		end.Commit = r.verb == Commit && !t.Delivered
 		_, err = r.store.EndTransaction(ctx, end)
 	case string(rec.Topic) == names.TimerTopic && r.verb == Cancel:
 		err = r.store.CancelTimer(ctx, rec.PhysicalOffset)

@@ -188,6 +188,9 @@ func (b *Builder) addHalf(r *read.LogRecord) {
 // owner returns the transaction that a commit, a rollback or a give-up ends, or nil.
 func (b *Builder) owner(r *commitlog.Record) *History {
 	h := b.byAt[r.PreparedTransactionOffset]
+	if halves.IsGivenUp(r) && halves.KeyOfOutcome(r) != halves.NoKey { // it names no offset, and 0 is that of the first record
+		h = nil
+	}
 	// An import or a conversion may have moved half messages, so a physical offset alone proves nothing.
 	if h != nil && (!h.Half && r.SysFlag.Transaction() != 0 || h.Half && h.half.Born == r.BornTimestamp && h.half.HasBodyOf(r)) {
 		return h

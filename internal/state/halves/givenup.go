@@ -19,8 +19,8 @@ func IsGivenUp(r *commitlog.Record) bool { return string(r.Topic) == names.GiveU
 
 // Add inserts a record for which [IsGivenUp] holds.
 func (g GivenUp) Add(r *commitlog.Record) {
-	h := &Half{Number: r.PhysicalOffset, PhysicalOffset: r.PhysicalOffset, Born: r.BornTimestamp, Key: keyOfOutcome(r), First: -1}
-	if h.Key == noKey {
+	h := &Half{Number: r.PhysicalOffset, PhysicalOffset: r.PhysicalOffset, Born: r.BornTimestamp, Key: KeyOfOutcome(r), First: -1}
+	if h.Key == NoKey {
 		h.Key = "\x00at " + strconv.FormatInt(r.PhysicalOffset, 10)
 	}
 	g.set.Add(h)

@@ -71,6 +71,8 @@ func drawHistory(seed uint64) []step {
 	}
 	if usesHandles(seed) {
 		all = append(all, handleOperations()...)
+	}
+	if usesHandles(seed) && !isOlder(seed) {
 		all = append(all, operatorOperations()...)
 	}
 	if usesLight(seed) {

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -62,6 +63,8 @@ type Item struct {
 	// LastError is the text of the last failure of a job, if its worker has given one. For a transaction it is the
 	// history, if that is unusual.
 	LastError string
+	// Outcome is what the log shows of a transaction. RocketMQ can leave one open that is committed or rolled back.
+	Outcome transactions.Outcome
 	// Record is the message as stored. Its slices are valid until the next step of the iteration.
 	Record read.LogRecord
 }

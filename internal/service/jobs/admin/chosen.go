@@ -51,6 +51,9 @@ func RetryChosen(ctx context.Context, s *jobs.Service, k pops.Key, list []*Chose
 func changeChosen(ctx context.Context, s *jobs.Service, k pops.Key, use reserve.Use, list []*Chosen,
 	change func(*jobs.Joint, *whereabouts) (changed bool, _ error),
 ) error {
+	if err := pops.CheckTakeover(s.FS); err != nil {
+		return err
+	}
 	changeAll := func(j *jobs.Joint) error {
 		f, err := newFinder(ctx, j, k)
 		if err != nil {

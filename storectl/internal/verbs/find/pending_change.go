@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/client/pendingadmin"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -41,14 +42,14 @@ type changeVerb struct {
 }
 
 func changeVerbs() []changeVerb {
-	transactions := []string{pending.Transaction, "given-up"}
+	undecided := []string{pending.Transaction, pending.GivenUp}
 	return []changeVerb{
 		{
-			pendingadmin.Commit, "committed", transactions, "Deliver open or given-up transactions",
+			pendingadmin.Commit, "committed", undecided, "Deliver open or given-up transactions",
 			"Ask the producer's database first: the message arrives even if its local transaction has failed.",
 		},
 		{
-			pendingadmin.Rollback, "rolled back", transactions, "Roll back open transactions, and dismiss given-up ones",
+			pendingadmin.Rollback, "rolled back", undecided, "Roll back open transactions, and dismiss given-up ones",
 			"Ask the producer's database first: the message is dropped even if its local transaction has succeeded.",
 		},
 		{
@@ -77,7 +78,7 @@ type change struct {
 	send    func(context.Context, *pendingadmin.Request) ([]pendingadmin.Result, error)
 	table   *cli.Table
 	targets []pendingadmin.Target // that wait for send
-	rows    []changeRow           // of targets
+	rows    []changeRow           // of targets, and of the refused messages among them
 	counts  map[string]int        // by the text in the column RESULT
 	caveats []string
 }
@@ -226,19 +227,23 @@ func (c *change) add(ctx context.Context, it *pending.Item) error {
 	switch {
 	case it.Kind == pending.Delay:
 		row.Error = "a message in a delay level cannot be cancelled, because no format has a record for that; it will be delivered"
+	case it.Outcome == transactions.Committed && c.name == pendingadmin.Rollback:
+		row.Error = `it is delivered already; "pending commit" ends the checks, and does not deliver it again`
+	case it.Outcome == transactions.RolledBack && c.name == pendingadmin.Commit:
+		row.Error = `it is rolled back already; "pending rollback" ends the checks`
 	case r.Archive != "":
 		row.Error = `only an archive has the record: send it with "storectl resend"`
 	}
-	if row.Error != "" {
-		return c.print(&row, string(pendingadmin.Failed))
-	}
 	t := pendingadmin.TargetOf(&r.Record)
-	t.Group = it.Group
+	t.Group, t.Delivered = it.Group, it.Outcome == transactions.Committed
 	if it.Kind == pending.Unacknowledged {
 		t = pendingadmin.JobTarget(&r.Record, it.Group)
 	}
-	c.targets, c.rows = append(c.targets, t), append(c.rows, row)
-	if len(c.targets) == pendingadmin.MaxTargets || c.dryRun {
+	c.rows = append(c.rows, row)
+	if row.Error == "" {
+		c.targets = append(c.targets, t)
+	}
+	if len(c.rows) == pendingadmin.MaxTargets || c.dryRun {
 		return c.flush(ctx)
 	}
 	return nil
@@ -248,10 +253,10 @@ func (c *change) add(ctx context.Context, it *pending.Item) error {
 func (c *change) caveatFor(it *pending.Item) string {
 	switch {
 	case it.Kind == pending.Dead:
-		return "RocketMQ cannot mark a dead letter: its tools still show and resend these, and consumers of their topic still get them"
+		return "RocketMQ cannot mark a dead letter, so its tools and consumers still see these in their topic"
 	case it.Kind == pending.Transaction, string(it.Record.Topic) == names.TimerTopic:
 		return ""
-	case c.name == pendingadmin.Commit, c.name == pendingadmin.Rollback:
+	case it.Kind == pending.GivenUp:
 		return "RocketMQ cannot mark a given-up transaction: its tools still show these in " + names.GiveUpTopic + ", so do not resume them there"
 	case c.name == pendingadmin.Cancel:
 		return "if RocketMQ takes over this store, it may still deliver the cancelled jobs and retries that their group's offset has not passed"
@@ -272,20 +277,29 @@ func (c *change) flush(ctx context.Context) (err error) {
 	}
 	for i := range rows {
 		row, result := &rows[i], "chosen"
-		switch {
-		case c.dryRun:
-		case results[i].Status == pendingadmin.Done:
-			result = c.done
-		case results[i].Status == pendingadmin.Absent:
-			result, row.Error = string(pendingadmin.Failed), "the store no longer has the record, or it is damaged"
-		default:
-			result, row.Error = string(results[i].Status), results[i].Error
+		if row.Error != "" {
+			result = string(pendingadmin.Failed)
+		} else if !c.dryRun {
+			result, row.Error = c.describe(results[0])
+			results = results[1:]
 		}
 		if err := c.print(row, result); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// describe returns the text for the column RESULT, and the reason of a failure.
+func (c *change) describe(r pendingadmin.Result) (result, reason string) {
+	switch r.Status {
+	case pendingadmin.Done:
+		return c.done, ""
+	case pendingadmin.Absent:
+		return string(pendingadmin.Failed), "the store no longer has the record, or it is damaged"
+	default:
+		return string(r.Status), r.Error
+	}
 }
 
 func (c *change) print(row *changeRow, result string) error {

@@ -275,8 +275,7 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, req re
 			}
 		}
 		if len(r.groups) > 0 && totals.Sent > 0 && r.toGroup+r.toTopic == "" {
-			a.Remark(`the letters stay dead, so a redrive sends them again: "storectl pending cancel --kind dead" ends them, ` +
-				`and "storectl pending retry" does both in one step`)
+			a.Remark(`the letters stay, so a redrive sends them again; "storectl pending retry" gives each back once`)
 		}
 		if totals.Guessed != "" {
 			a.Remark("the store does not show how group " + totals.Guessed + " consumes: push consumers and work queues read " +
