@@ -44,6 +44,7 @@ func storeWithWaitingWork(t *testing.T, dialect string) string {
 	ctx, dir := t.Context(), golden.TempDir(t)
 	s, err := rocketstore.Open(dir, waitingOptions(dialect))
 	require.NoError(t, err)
+	putKeyed(t, s, "Payments", "first", 0) // so that a broker lists the topic
 	putKeyed(t, s, "Reminders", "delayed", 0, message.PropertyDelay, "18")
 	for i := range 3 {
 		putKeyed(t, s, "Payments", fmt.Sprint("tx-", i), message.FlagPrepared, message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, "shop")
@@ -139,7 +140,7 @@ func TestPendingVerbsChangeTheChosenMessagesOnce(t *testing.T) {
 		}
 	}
 	check := func(t *testing.T, dir string) {
-		require.Equal(t, []string{"tx-0"}, queuedBodies(t, dir, "Payments"))
+		require.Equal(t, []string{"first", "tx-0"}, queuedBodies(t, dir, "Payments"))
 		require.Equal(t, []string{"timer timer-1", "transaction tx-2", "timer timer-2", "dead dead-2"},
 			pendingKinds(t, dir, "--kind", "timer", "--kind", "transaction", "--kind", "dead"))
 		require.Equal(t, []string{"unacknowledged failed-2", "unacknowledged running-2"},
@@ -189,6 +190,7 @@ func storeWithGivenUp(t *testing.T) string {
 			}
 			putKeyed(t, s, "Payments", fmt.Sprint("tx-", i), message.FlagPrepared, properties...)
 		}
+		putKeyed(t, s, "Payments", "first", 0) // so that a broker lists the topic
 		time.Sleep(5 * time.Minute)
 		require.NoError(t, s.Close(t.Context()))
 	})
@@ -204,7 +206,7 @@ func TestPendingDeliversOrDismissesAGivenUpTransactionOnce(t *testing.T) {
 		require.Empty(t, changePending(t, "commit --all", dir, way))
 	}, func(t *testing.T, dir string) {
 		require.Empty(t, pendingKinds(t, dir))
-		require.Equal(t, []string{"tx-1", "tx-2"}, queuedBodies(t, dir, "Payments"))
+		require.Equal(t, []string{"first", "tx-1", "tx-2"}, queuedBodies(t, dir, "Payments"))
 	})
 }
 
