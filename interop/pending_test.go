@@ -24,9 +24,14 @@ func TestRealBrokersHonourWhatAnOperatorHasEnded(t *testing.T) {
 		j.open(t, dir, small, settings)
 		puts := j.put(t, []step{{prepared("java", 0)}, {prepared("java", 1)}, {prepared("java", 2)}})
 		b.prepare(puts[2].Message, puts[2].PhysicalOffset)
+		plain := prepared("plain", 0)
+		plain.Topic, plain.SysFlag = "Plain", 0
+		j.put(t, []step{{plain}}) // its queue shows the size of queue files
 		j.shutdown(t)
+		j.halt(t) // it keeps the files mapped, so storectl would refuse them
 		storectl("pending", "commit", dir, "--key", "java-0")
 		storectl("pending", "rollback", dir, "--key", "java-1")
+		j = startJVM(t, lines()[0])
 		j.open(t, dir, small, settings)
 		b.checkJava(t, j)
 		require.Len(t, j.pull(t, "Transactions", 0), 1)
