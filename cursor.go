@@ -141,7 +141,7 @@ func (c Cursor) Commit(r commitlog.Record) error {
 }
 
 // Lag returns how many queue offsets the group has yet to commit, plus its open jobs and their retries. Deleted messages do not
-// count, nor does a gap at the end of the queue. The result is never negative.
+// count, nor do those that a repair or a cut has taken. The result is never negative.
 func (c Cursor) Lag(ctx context.Context) (int64, error) {
 	if _, err := c.store.queueInfo(ctx, c.queue); err != nil {
 		return 0, err

@@ -55,6 +55,9 @@ func CheckPlaces(fsys mappedfile.FS, files ...string) error {
 		if err != nil {
 			return err
 		}
+		if dir == "." && derive.IsLedgerFolder(entries) {
+			return derive.ErrLedgerFolder
+		}
 		for _, e := range entries {
 			if err := checkPlace(fsys, path.Join(dir, e.Name()), e.Type(), files); err != nil {
 				return err

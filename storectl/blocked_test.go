@@ -80,3 +80,11 @@ func TestPendingTellsARetryingJobFromARunningOne(t *testing.T) {
 	require.Equal(t, 3, strings.Count(succeed(t, "pending", dir, "--format", "csv"), "\nunacknowledged,"))
 	require.Equal(t, 2, strings.Count(visitStore(t, dir).get("/pending"), ">retrying<"))
 }
+
+func TestAJobOfALivingProcessIsNotBlamedForADeath(t *testing.T) {
+	t.Parallel()
+	s, dir := openBlocked(t, true)
+	require.Regexp(t, `\nunacknowledged .* 1 c\n$`, succeed(t, "pending", dir))
+	require.NoError(t, s.Close(t.Context()))
+	require.NotContains(t, succeed(t, "pending", dir), "died")
+}

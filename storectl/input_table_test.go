@@ -17,6 +17,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -82,6 +84,15 @@ func movedOut(name string) func(*testing.T, string, string) string {
 	return func(t *testing.T, root, store string) string {
 		to := filepath.Join(root, "loose")
 		require.NoError(t, os.Rename(filepath.Join(store, filepath.FromSlash(name)), to))
+		return to
+	}
+}
+
+// ledgerAt copies the folder of a DLedger member.
+func ledgerAt(name string) func(*testing.T, string, string) string {
+	return func(t *testing.T, root, _ string) string {
+		to := filepath.Join(root, filepath.FromSlash(name))
+		require.NoError(t, os.CopyFS(to, os.DirFS(filepath.Join(golden.UnpackMode(t, "dledger-4.9.7"), "dledger-n0"))))
 		return to
 	}
 }
@@ -211,6 +222,9 @@ func TestEachVerbRecognisesEachKindOfInput(t *testing.T) {
 		"the folder of the log": {inStore("commitlog"), "inside one\n.*" + toStore},
 		"the folder of a queue": {inStore("consumequeue/GoldenTiny/0"), toStore},
 		"the config of a store": {inStore("config"), toStore},
+		"a topic like the log":  {fileWith("volume/store/consumequeue/commitlog/0/x", "", "volume/store/consumequeue"), toStore},
+		"a ledger in a store":   {ledgerAt("volume/store/dledger-n0"), "inside one\n.*" + toStore},
+		"a ledger alone":        {ledgerAt("copy"), "the folder of a DLedger log"},
 		"a new folder inside":   {inStore("index/new"), toStore},
 		"a segment in a store":  {inStore("commitlog/00000000000000262144"), toStore},
 		"a loose segment":       {movedOut("commitlog/00000000000000262144"), "one file of a commit log.*storectl carve .*loose"},
@@ -373,4 +387,15 @@ func TestAStoreThatNeverHadAMessageIsHealthy(t *testing.T) {
 	require.Contains(t, printed(t, cli.StatusFine, "cat", s.dir), "the store has no messages")
 	s.stop()
 	printed(t, cli.StatusFine, "check", s.dir)
+}
+
+func TestAProgramDoesNotTakeTheFolderOfALedgerForAStore(t *testing.T) {
+	t.Parallel()
+	ledger := ledgerAt("ledger")(t, golden.TempDir(t), "")
+	before := stateOfTree(t, ledger)
+	_, err := rocketstore.Open(ledger, nil)
+	require.ErrorContains(t, err, "the folder of a DLedger log")
+	_, err = inspect.OpenDir(ledger, nil)
+	require.ErrorContains(t, err, "the folder of a DLedger log")
+	require.Equal(t, before, stateOfTree(t, ledger))
 }

@@ -49,7 +49,7 @@ type Info struct {
 	Attempt int
 	// Due is when a retry comes, or when the invisible time of a running job ends. It is zero for unread and dead jobs.
 	Due time.Time
-	// LastError and Message are as in [Job].
+	// LastError and Message are as in [Job]. For a retry or a dead letter, LastError also says if a process has died during its last attempt.
 	LastError string
 	Message   *message.Message
 	// Stuck reports that the job's handler ignores the end of its context; see [Queue.Run]. LastError then says so. Such a job is

@@ -48,6 +48,8 @@ type Row struct {
 	Topics []string `json:"topics,omitempty"`
 	Paused bool     `json:"paused"`
 	Rate   float64  `json:"rate"`
+	// Deleted marks a group of which only dead letters or offsets are left. Only List and Status set it.
+	Deleted bool `json:"deleted,omitempty"`
 	*Backlog
 	Moves    []Move `json:"moves,omitempty"`
 	Ended    *int64 `json:"ended,omitempty"` // the jobs and retries that a reset ends

@@ -26,7 +26,7 @@ func Run(ctx context.Context, owner *groups.Service, r *Request) (rows []Row, _ 
 				rows = append(rows, Row{Group: name, Topics: all[name]})
 			}
 		}
-		return rows, addRules(owner, rows)
+		return rows, addStates(ctx, owner, rows)
 	}
 	if err := owner.CheckKnown(ctx, pops.Key{Topic: r.Topic, Name: r.Group}); errors.Is(err, reader.ErrNotFound) {
 		return nil, nil
@@ -42,6 +42,9 @@ func Run(ctx context.Context, owner *groups.Service, r *Request) (rows []Row, _ 
 	}
 	if len(rows) == 0 {
 		rows = []Row{{Group: r.Group, Topics: topics}}
+	}
+	if r.Verb == Status {
+		return rows, addStates(ctx, owner, rows)
 	}
 	return rows, addRules(owner, rows)
 }
@@ -60,6 +63,26 @@ func run(ctx context.Context, owner *groups.Service, r *Request, topics []string
 		return nil, owner.SetRate(ctx, r.Group, r.Rate)
 	}
 	return nil, fmt.Errorf("unknown verb %.40q; the broker may be older than the tool", r.Verb)
+}
+
+// addStates is addRules that also marks the deleted groups.
+func addStates(ctx context.Context, owner *groups.Service, rows []Row) error {
+	var named []string
+	for _, row := range rows {
+		named = append(named, row.Group)
+	}
+	remains, err := owner.RemainsOf(ctx, named)
+	if err != nil {
+		return err
+	}
+	for i := range rows {
+		row := &rows[i]
+		row.Deleted = remains[row.Group] != groups.Alive
+		if remains[row.Group] == groups.DeadLetters && row.Backlog != nil { // without offsets, all messages would count as unread
+			row.Unread, row.Oldest, row.Queues = 0, 0, []Queue{}
+		}
+	}
+	return addRules(owner, rows)
 }
 
 func addRules(owner *groups.Service, rows []Row) error {

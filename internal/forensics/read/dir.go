@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/presence"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
@@ -66,6 +68,9 @@ func Open(fsys fs.FS) (*Dir, error) {
 	if !slices.ContainsFunc(entries, marksStore) {
 		return nil, ErrNoStore
 	}
+	if derive.IsLedgerFolder(entries) {
+		return nil, derive.ErrLedgerFolder
+	}
 	if below := storeBelow(fsys, entries); below != "" {
 		return nil, aboveError(below)
 	}
@@ -113,6 +118,14 @@ func marksStore(e fs.DirEntry) bool {
 		return true
 	}
 	return e.IsDir() && strings.HasPrefix(e.Name(), dledger.FolderPrefix)
+}
+
+// IsStopped reports whether the store is known to have no writer. After a crash, only Linux shows that, by the lock.
+func (d *Dir) IsStopped() bool {
+	if d.Store.Archive || d.Clean() {
+		return true
+	}
+	return d.Store.Dir != "" && presence.Gone(filepath.Join(d.Store.Dir, layout.Lock), 0)
 }
 
 // Stored returns the directory with only the files that are really there.

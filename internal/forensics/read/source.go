@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"path"
 	"strings"
 	"sync"
@@ -402,6 +403,21 @@ func (q Queue) Bounds() (first, end int64) {
 		return min(runs[0].From, q.queue.first), q.queue.end
 	}
 	return q.queue.first, q.queue.end
+}
+
+// Fillers yields the queue offsets of the fillers in a range. It leaves out what it cannot read.
+func (q Queue) Fillers(from, to int64) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		for at := max(from, q.queue.first); at < min(to, q.queue.end); at++ {
+			u, ok, err := q.queue.units.Unit(at)
+			if err != nil {
+				return
+			}
+			if ok && u.IsFiller() && !yield(at) {
+				return
+			}
+		}
+	}
 }
 
 // HasExpired reports whether a queue offset has lost its message to retention, as far as a unit or a later kept message shows that.

@@ -26,10 +26,12 @@ func (s *counter) computeLags(ctx context.Context) error {
 	if err := finding.Tolerate(ctx, derive.CommitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets), s.reportOnce); err != nil {
 		return err
 	}
+	groups := &config.SubscriptionGroups{}
+	_ = s.dir.LoadTable(groups, finding.Ignore) // check reports damage; no group then counts as deleted
 	s.ends = s.dir.Outlook(ctx, offsets)
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
-		if !find.AllowsTopic(&s.o.Filter, topic) || group == names.BatchGroup {
+		if !find.AllowsTopic(&s.o.Filter, topic) || group == names.BatchGroup || backlog.IsDeleted(groups, group) {
 			continue
 		}
 		if err := s.addGroup(ctx, pops.Key{Topic: topic, Name: group}, table); err != nil {
@@ -125,7 +127,7 @@ func (s *counter) addWork(ctx context.Context, v *backlog.View, k pops.Key, g gr
 	for i, q := range v.Sum(k, g.spans, work).Queues {
 		l := &rows[i]
 		archived := l.Lag - afterOffset(l, q.Span) // what the archives have added or dropped
-		l.Lag, l.InFlight, l.Retrying = max(0, q.Lag()+archived), q.InFlight, q.Retrying
+		l.Lag, l.InFlight, l.Retrying, l.Lost = max(0, q.Lag()+archived), q.InFlight, q.Retrying, q.Lost
 	}
 	return err
 }

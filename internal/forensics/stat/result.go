@@ -67,6 +67,8 @@ type GroupLag struct {
 	Lag      int64 `json:"lag"`
 	InFlight int64 `json:"inFlight,omitempty"`
 	Retrying int64 `json:"retrying,omitempty"`
+	// Lost counts the messages ahead of the group that damage or a cut has taken. They are no part of Lag.
+	Lost int64 `json:"lost,omitempty"`
 	// Missed counts the messages that retention took before the group had finished them. They are no part of Lag.
 	Missed int64 `json:"missed,omitempty"`
 }

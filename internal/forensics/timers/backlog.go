@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // WithBacklog calls use with the consumer groups of a directory, as its next opening would find them.
@@ -48,6 +49,10 @@ func (s *groupSource) QueueIDs(topic string) []int32 {
 	slices.Sort(ids)
 	s.ids[topic] = slices.Compact(ids)
 	return s.ids[topic]
+}
+
+func (s *groupSource) AppendFillers(fillers []int64, q names.Queue, from, to int64) []int64 {
+	return slices.AppendSeq(fillers, s.messages.Queue(q.Topic, q.ID).Fillers(from, to))
 }
 
 func (s *groupSource) OffsetTopics(group string) []string { return s.offsets.Topics(group) }

@@ -49,7 +49,14 @@ func (w *tracer) checkCompaction(topic string, queueID int32, queueOffset int64)
 func (w *tracer) countBefore(ctx context.Context, r *read.LogRecord, next int64) int64 {
 	q := w.archives.Queue(string(r.Topic), r.QueueID)
 	if q == nil {
-		return r.QueueOffset - max(next, w.removals.Floors(string(r.Topic))[r.QueueID])
+		next = max(next, w.removals.Floors(string(r.Topic))[r.QueueID])
+		src := w.dir.Source()
+		defer src.Close()
+		n := r.QueueOffset - next
+		for range src.Queue(string(r.Topic), r.QueueID).Fillers(next, r.QueueOffset) {
+			n--
+		}
+		return n
 	}
 	next = min(r.QueueOffset, max(next, w.removals.ArchivedFrom(q.Name), q.Parts()[0].First))
 	gaps, _ := q.Gaps(ctx, []int64{next, r.QueueOffset}) // without them, the count is an upper bound

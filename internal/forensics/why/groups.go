@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -27,6 +28,9 @@ func (w *tracer) checkSettings(r *read.LogRecord) error {
 		_ = w.step("topic", StepOK, w.Topics.File(), 0, "readable, %d read queues", t.ReadQueues)
 	} else if !ok && w.Topics.Table.Len() > 0 && read.NeedsTopicEntry(topic) {
 		_ = w.step("topic", StepNote, w.Topics.File(), 0, "topic %s is not listed: consumers get no route to it until it is created", topic)
+	}
+	if backlog.IsDeleted(&w.Groups, w.q.Group) {
+		return w.step("group", StepBroken, w.Groups.File(), 0, "group %s is deleted; only its offsets are left", w.q.Group)
 	}
 	if g, ok := w.Groups.Table.Get(w.q.Group); ok && !g.ConsumeEnable && !w.isJob(r) { // a worker can still finish it
 		return w.step("group", StepBroken, w.Groups.File(), 0, "group %s may not consume (consumeEnable is false); `storectl group resume` ends the pause", w.q.Group)
@@ -62,17 +66,20 @@ func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 	for _, group := range groups {
 		w.tellPops(r, group)
 		next, ok := w.Offsets.At(topic, group, r.QueueID)
+		ok = ok || jobs.Unclean[pops.Key{Topic: topic, Name: group}] // a kill may come before its first offset is saved
 		what := "group offset of " + group
 		switch job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset); {
 		case job != nil && job.InLine():
 			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: it is unread, and %s", next, waitsInLine(r))
 		case job != nil:
-			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s%s", next, finding.Time(job.Deadline), lastErrorText(job.LastError))
+			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s%s", next, finding.Time(job.Deadline), lastErrorText(job.Reason(&r.Record, w.dir.IsStopped)))
 		case done:
 			err = w.step(what, StepOK, w.Offsets.File(), 0, "%d: the group has finished with the message, ahead of its offset", next)
 		case !ok && w.q.Group == "":
 		case !ok:
 			return w.step(what, StepBroken, w.Offsets.File(), 0, "none stored for queue %d: the group does not read this queue or has not finished a message in it", r.QueueID)
+		case next <= r.QueueOffset && w.history.blocked[group]:
+			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: it is unread, and %s", next, waitsInLine(r))
 		case next <= r.QueueOffset:
 			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: the group has %s to finish before this one", next, finding.Count(w.countBefore(ctx, r, next), "message", "messages"))
 		case next <= read.LastQueueOffset(r):
@@ -107,10 +114,11 @@ func (w *tracer) readersOf(topic string) (groups []string) {
 		}
 	}
 	for _, gq := range w.history.jobs.Queues { // a group can have a job before it has an offset
-		if gq.StoredTopic() == topic && len(gq.Jobs)+len(gq.Done) > 0 {
+		if gq.StoredTopic() == topic && (len(gq.Jobs)+len(gq.Done) > 0 || w.history.jobs.Unclean[gq.Key]) {
 			groups = append(groups, gq.Name)
 		}
 	}
+	groups = slices.DeleteFunc(groups, func(group string) bool { return backlog.IsDeleted(&w.Groups, group) })
 	slices.Sort(groups)
 	return slices.Compact(groups)
 }

@@ -24,6 +24,7 @@ type history struct {
 	jobs      *pops.State
 	pops      map[position][]consumption.Pop
 	cancelled map[position]map[string]int64 // see consumption.Search.Cancellations
+	blocked   map[string]bool               // by group: the message is unread, and an older job holds its key
 	cut       []string                      // see consumption.Search
 }
 
@@ -60,13 +61,28 @@ func (w *tracer) readHistory(ctx context.Context, r *read.LogRecord) error {
 		}
 		found, err1 := search.Pops(ctx, records)
 		cancelled, err2 := search.Cancellations(ctx, records)
-		w.history = &history{v.Jobs, map[position][]consumption.Pop{}, map[position]map[string]int64{}, search.Cut}
+		blocked, err3 := w.findBlocked(ctx, v, r)
+		w.history = &history{v.Jobs, map[position][]consumption.Pop{}, map[position]map[string]int64{}, blocked, search.Cut}
 		for i := range found {
 			at := positionOf(&places[i])
 			w.history.pops[at], w.history.cancelled[at] = found[i], cancelled[i]
 		}
-		return cmp.Or(err1, err2)
+		return cmp.Or(err1, err2, err3)
 	})
+}
+
+// findBlocked returns the groups in which an older job holds the key of a record.
+func (w *tracer) findBlocked(ctx context.Context, v *backlog.View, r *read.LogRecord) (_ map[string]bool, err error) {
+	blocked := map[string]bool{}
+	for k := range v.Jobs.Queues {
+		if _, known := blocked[k.Name]; known || k.Topic != string(r.Topic) {
+			continue
+		}
+		if blocked[k.Name], err = v.IsBlocked(ctx, k.Name, &r.Record); err != nil {
+			return nil, err
+		}
+	}
+	return blocked, nil
 }
 
 // findUnnamedCopies adds the retries and dead letters of a message without a unique key, which the index lacks.

@@ -2,7 +2,6 @@ package why
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -164,7 +163,7 @@ func (w *tracer) tellRetry(r *read.LogRecord, group string, afterDeath bool) {
 	state, outcome := w.outcomeOf(r, group)
 	lastError := pops.LastErrorOf(&r.Record)
 	if _, job := w.standingOf(r, group); job != nil {
-		lastError = cmp.Or(job.LastError, lastError)
+		lastError = job.Reason(&r.Record, w.dir.IsStopped)
 	}
 	_ = w.stepAt(r, what, state, "%s: %s, %s%s", cause, archived.Describe(&r.Record), outcome, lastErrorText(lastError))
 }

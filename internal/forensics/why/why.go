@@ -36,6 +36,9 @@ const (
 	StepNote    StepState = "note"    // additional information
 )
 
+// StepLoss is the What of the only step of a message that is known to be lost.
+const StepLoss = "loss"
+
 // Step is one step on the way of a message to its consumers.
 type Step struct {
 	What  string    `json:"what"` // "record", "queue unit", "delay", …
@@ -237,6 +240,9 @@ func (w *tracer) explainAbsence(ctx context.Context, looked *find.Looked) error 
 	if _, off, err := message.ParseOffsetID(w.q.ID); err == nil && off >= 0 && off < start {
 		return w.step("record", StepBroken, "", 0, "the log begins at %d: the record at %d was removed or never stored here", start, off)
 	}
+	if loss := w.dir.LossOfID(ctx, w.q.ID); loss != "" {
+		return w.step(StepLoss, StepBroken, "", 0, "%s", loss)
+	}
 	if w.q.ID != "" {
 		return w.step("record", StepBroken, "", 0, "no record has that id (%s): it was never stored here, or was removed", looked)
 	}
@@ -245,6 +251,9 @@ func (w *tracer) explainAbsence(ctx context.Context, looked *find.Looked) error 
 	}
 	if err := w.checkCompaction(w.q.Topic, w.q.QueueID, w.q.QueueOffset); err != nil {
 		return err
+	}
+	if loss := w.dir.LossIn(ctx, w.q.Topic, w.q.QueueID, w.q.QueueOffset); loss != "" {
+		return w.step(StepLoss, StepBroken, "", 0, "%s", loss)
 	}
 	first, end, err := w.dir.MessageBounds(ctx, w.q.Topic, w.q.QueueID)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -73,4 +74,44 @@ func (r *readers) topicsOf(group string) (topics []string) {
 		}
 	}
 	return topics
+}
+
+// Remains says what is left of a group.
+type Remains int
+
+// The remains.
+const (
+	Alive       Remains = iota
+	Offsets             // a broker has deleted the group, but kept its offsets and jobs
+	DeadLetters         // it has neither settings, offsets nor jobs
+)
+
+// RemainsOf returns what is left of some groups that [Service.List] has named.
+func (s *Service) RemainsOf(ctx context.Context, groups []string) (map[string]Remains, error) {
+	keys, err := s.Keys(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hasProgress := map[string]bool{}
+	for _, k := range keys {
+		hasProgress[k.Name] = true
+	}
+	all := map[string]Remains{}
+	err = s.readTable(func(t *config.SubscriptionGroups) {
+		for _, name := range groups {
+			_, listed := t.Table.Get(name)
+			switch {
+			case !listed && !hasProgress[name]:
+				all[name] = DeadLetters
+			case backlog.IsDeleted(t, name):
+				all[name] = Offsets
+			}
+		}
+	})
+	for name := range all {
+		if inUse := len(s.Jobs.OpenTopics(name))+len(s.readers.topicsOf(name)) > 0; inUse {
+			delete(all, name)
+		}
+	}
+	return all, err
 }

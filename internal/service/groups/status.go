@@ -86,7 +86,7 @@ func (s *Service) fill(ctx context.Context, survey *admin.Survey, d Depth, to *S
 	if err != nil || d == Whole {
 		return err
 	}
-	to.BlockedKeys, err = v.BlockedKeys(ctx, work)
+	to.BlockedKeys, err = v.BlockedKeys(ctx, to.Key, spans, work)
 	return err
 }
 
@@ -117,9 +117,15 @@ func (s *Service) Lag(ctx context.Context, k pops.Key, id int32) (int64, error) 
 			return all[0].Queues[i].Lag(), nil
 		}
 	}
-	span := s.store.Span(names.Queue{Topic: k.Topic, ID: id})
+	q := names.Queue{Topic: k.Topic, ID: id}
+	span := s.store.Span(q)
 	at, _ := s.store.Progress().Offset(k.Topic, k.Name, id)
-	return max(0, span.End-max(span.First, at)), nil
+	next := max(span.First, at)
+	if next >= span.End {
+		return 0, nil
+	}
+	lost, err := s.Jobs.CountLost(ctx, q, next, span.End)
+	return span.End - next - lost, err
 }
 
 // Keys returns each group with each topic in which it has offsets or jobs, without the store's own groups.

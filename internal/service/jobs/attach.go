@@ -55,7 +55,7 @@ func (g *Group) EndDeleted() {
 		q.Service.unregister(q)
 	}
 	g.forgetQueue()
-	g.unclean, g.announcedAt, g.diverged = false, -1, false
+	g.unclean, g.announcedAt, g.heldSince, g.diverged = false, -1, 0, false
 }
 
 // forgetQueue closes the group, and drops what only its Queue has needed. The next Queue may continue with this memory, and must

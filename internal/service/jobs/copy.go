@@ -82,7 +82,8 @@ func (g *Group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *con
 func (s *Stored) takeHistory(at int64) {
 	p := &s.Message.Properties
 	s.LastError, _ = p.Get(reserved.LastError)
-	*p = p.Delete(reserved.Original).Delete(reserved.StandIn).Delete(reserved.LastError)
+	_, s.Died = p.Get(reserved.Died)
+	*p = p.Delete(reserved.Original).Delete(reserved.StandIn).Delete(reserved.LastError).Delete(reserved.Died)
 	s.takeRank(at)
 }
 
@@ -196,8 +197,15 @@ func (e *Edit) AddRetryCopy(j *board.Job, read *Stored, attempts int) error {
 
 // addCopyWithError is AddCopy with the job's last error, if the copy has room for that.
 func (e *Edit) addCopyWithError(read *Stored, topic string, attempts int, more []string) error {
+	var reason []string
 	if read.LastError != "" {
-		err := e.AddCopy(read, read.Message, topic, attempts, append(more, reserved.LastError, read.LastError)...)
+		reason = append(reason, reserved.LastError, read.LastError)
+	}
+	if read.blamesDeath {
+		reason = append(reason, reserved.Died, "true")
+	}
+	if reason != nil {
+		err := e.AddCopy(read, read.Message, topic, attempts, append(more, reason...)...)
 		if !errors.Is(err, commitlog.ErrMessageIllegal) {
 			return err
 		}
@@ -233,6 +241,7 @@ func (e *Edit) move(j *board.Job, reject bool, lastError string) error {
 	g := e.Group
 	err := g.readJob(j, &read)
 	read.LastError = cmp.Or(lastError, read.LastError)
+	read.blamesDeath = g.died[g.placeOf(j)] && !reject && lastError == ""
 	switch {
 	case isLostCopy(j.Queue, err):
 		e.loseCopy(j)

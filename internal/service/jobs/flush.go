@@ -72,7 +72,7 @@ func (g *Group) publish(ctx context.Context, queues []*board.Queue, allRecorded 
 	}
 	if endsLimits {
 		e.Marks = append(e.Marks, pops.Mark{Kind: pops.MarkClosed})
-		e.Then(func() { g.unclean, g.announcedAt, g.unlogged = false, -1, err != nil })
+		e.Then(func() { g.unclean, g.announcedAt, g.heldSince, g.unlogged = false, -1, 0, err != nil })
 	}
 	return cmp.Or(err, e.Commit(ctx))
 }

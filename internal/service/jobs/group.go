@@ -36,6 +36,9 @@ type Group struct {
 	copiedTo      int64 // physical offset after its last retry copies, until a round has looked at them; or 0
 	warnedOfCrowd bool  // see isCrowded
 
+	heldSince int64               // see pops.State.HeldSince
+	died      map[pops.Place]bool // the jobs whose process has died during their last attempt
+
 	asRead      bool  // it is unchanged since it was read from the log
 	diverged    bool  // it is closed, and the log may say something else; see groupToOpen
 	unlogged    bool  // an offset has moved without a batch

@@ -37,6 +37,9 @@ type Stored struct {
 	Origin    backlog.Original // not set by readBulk
 	Rank      board.Rank       // not set by readBulk
 	LastError string           // the text of the job's last failure, or ""
+	Died      bool             // a process has died during the attempt before this copy
+
+	blamesDeath bool // the next copy gets reserved.Died
 }
 
 // Delivery is one attempt at a job.

@@ -296,6 +296,9 @@ func (r *round) handOut(j *board.Job, d *Delivery, count bool) {
 		r.endSoon(j)
 		return
 	}
+	if len(r.died) > 0 {
+		delete(r.died, r.placeOf(j))
+	}
 	if count {
 		r.counted = append(r.counted, j)
 	}
@@ -336,12 +339,15 @@ func (r *round) takerOfJobs() *board.Taker {
 // jobs are handed out anyway, even on a full disk.
 func (r *round) announce(ctx context.Context) {
 	g := r.Group
+	if g.heldSince == 0 && g.queue != nil && g.queue.remembers() {
+		g.heldSince = r.now
+	}
 	var limits []pops.Mark
 	for i := range r.got {
 		if gq := r.got[i].job.Queue; gq.Next > gq.Limit || g.announcedAt < 0 {
 			gq.Limit = gq.Next + window
 			g.announcedAt = g.Store.Reader().Dispatched()
-			limits = append(limits, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: gq.Limit})
+			limits = append(limits, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: gq.Limit, Since: g.heldSince})
 		}
 	}
 	if len(limits)+len(r.counted) == 0 {

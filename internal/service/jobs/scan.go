@@ -74,7 +74,7 @@ func (c *scan) group(k pops.Key) *Group {
 	g := c.groups[k]
 	if g == nil {
 		g = c.newGroup(k)
-		g.unclean, g.worked = c.Unclean[k], c.Worked[k]
+		g.unclean, g.worked, g.heldSince = c.Unclean[k], c.Worked[k], c.HeldSince[k]
 		c.groups[k] = g
 	}
 	return g
@@ -102,6 +102,12 @@ func (g *Group) adoptJob(gq *board.Queue, found *pops.Job) {
 	j.Points = found.Points
 	g.SetLogged(j, loggedOf(found))
 	g.SetLastError(j, found.LastError)
+	if found.Held {
+		if g.died == nil {
+			g.died = map[pops.Place]bool{}
+		}
+		g.died[g.placeOf(j)] = true
+	}
 	if found.AttemptID != "" {
 		j.Taker = &board.Taker{AttemptID: found.AttemptID}
 	}
@@ -115,6 +121,10 @@ func (g *Group) adoptJob(gq *board.Queue, found *pops.Job) {
 	default:
 		g.Schedule(j, board.Running, j.Deadline)
 	}
+}
+
+func (g *Group) placeOf(j *board.Job) pops.Place {
+	return pops.Place{GroupQueueKey: g.Queue(j.Queue.From, j.Queue.ID), Offset: j.Offset}
 }
 
 func loggedOf(found *pops.Job) board.Logged {

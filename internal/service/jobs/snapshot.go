@@ -41,6 +41,7 @@ func (g *Group) JobOf(j *board.Job) pops.Job {
 	return pops.Job{
 		Offset: j.Offset, Since: j.Since, Deadline: a.Deadline, Tries: a.Tries, LastError: g.LastErrors[j],
 		Recorded: board.Timed.Has(j.State), Failed: a.Waits != board.NoWait, Postponed: a.IsPostponed(), Marked: g.StaysInPlace(j) || j.Line != nil,
+		Keyed: g.HasOwnKey(j) && !g.StaysInPlace(j),
 	}
 }
 

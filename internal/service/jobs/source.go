@@ -43,6 +43,28 @@ func (s source) Unit(topic string, id int32, at int64) (consumequeue.Unit, error
 	return s.unitAt(s.Store.Reader().Queue(topic, id), at)
 }
 
+func (s source) AppendFillers(fillers []int64, name names.Queue, from, to int64) []int64 {
+	q := s.Store.Reader().Queue(name.Topic, name.ID)
+	if q == nil {
+		return fillers
+	}
+	first, _ := q.Bounds() // an archive may have the messages before it
+	var units [256]consumequeue.Unit
+	for at := max(from, first); at < to; {
+		n, _ := q.Read(at, units[:min(int64(len(units)), to-at)]) // a consumer meets the error again
+		if n == 0 {
+			break
+		}
+		for _, u := range units[:n] {
+			if u.IsFiller() {
+				fillers = append(fillers, at)
+			}
+			at++
+		}
+	}
+	return fillers
+}
+
 func (s source) NextOffset(topic string, id int32) int64 { return s.Store.NextOffset(topic, id) }
 
 func (s source) ReviveQueues() (all []names.Queue) {

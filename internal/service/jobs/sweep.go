@@ -99,7 +99,7 @@ func (u *upkeep) compact(ctx context.Context, t *groupTable) error {
 func (g *Group) validMarks() (marks []pops.Mark) {
 	for _, gq := range g.Queues {
 		if g.HasLimits() {
-			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: max(gq.Limit, gq.Suspect)})
+			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: max(gq.Limit, gq.Suspect), Since: g.heldSince})
 		}
 		if gq.PendingBefore > max(0, gq.Saved) {
 			marks = append(marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: gq.PendingBefore})

@@ -48,6 +48,17 @@ func (s source) newView() *backlog.View {
 	return &backlog.View{Source: s, Jobs: &pops.State{Queues: map[pops.GroupQueueKey]*pops.GroupQueue{}}, Copies: &s.copies, Now: s.Store.Now()}
 }
 
+// CountLost returns how many messages between two queue offsets are lost; see [backlog.View.Lost].
+func (s *Service) CountLost(ctx context.Context, q names.Queue, from, to int64) (n int64, _ error) {
+	err := s.withCopies(ctx, func(src source) error {
+		for range src.newView().Lost(q, from, to) {
+			n++
+		}
+		return nil
+	})
+	return n, err
+}
+
 // KeysWhere returns the keys of the matching groups. It calls match with the group's mu held.
 func KeysWhere(groups map[pops.Key]*Group, match func(*Group) bool) (keys []pops.Key) {
 	for k, g := range groups {

@@ -43,9 +43,12 @@ func FirstLetterOf(r *commitlog.Record) (_ FirstLetter, moved bool) {
 	return FirstLetter{r.StoreTimestamp, r.QueueOffset}, false
 }
 
-// Copies remembers whose the records of some queues are, so that each is read once. The zero value is ready to use.
-// Replace it after a cut of the log.
-type Copies struct{ windows map[windowKey]*window }
+// Copies remembers whose the records of some queues are, and where the fillers are, so that each is read once.
+// The zero value is ready to use. Replace it after a cut of the log.
+type Copies struct {
+	windows map[windowKey]*window
+	blocks  map[blockKey]*block
+}
 
 // windowKey names a queue and the group that reads it. All groups share the window of a delay level.
 type windowKey struct {
@@ -97,6 +100,7 @@ func (c *Copies) read(ctx context.Context, src Source, q windowKey, from int64) 
 
 // Forget frees the copies that retention has taken, and the windows of the queues that have lost all records which they describe.
 func (c *Copies) Forget(src Source, isGone func(names.Queue, Copy) bool) {
+	c.forgetBlocks(src)
 	for q, w := range c.windows {
 		for k, list := range w.copies {
 			if w.copies[k] = slices.DeleteFunc(slices.Clone(list), func(c Copy) bool { return isGone(q.Queue, c) }); len(w.copies[k]) == 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Span is the part of a queue that has messages: from the queue offset First to before End.
@@ -48,6 +49,8 @@ type Queue struct {
 	Unfinished int64
 	// Kept is the part of Unread that lies before First.
 	Kept int64
+	// Lost counts the messages that the group would have yet to read, if damage or a cut had not taken them.
+	Lost int64
 }
 
 // Sum is the backlog of a group in a topic.
@@ -82,8 +85,8 @@ func (v *View) Sum(k pops.Key, spans []Span, work []Work) (s Sum) {
 	return s
 }
 
-// Unread yields the queue offsets of the messages that Sum counts as unread, apart from the work of the stage Released. The result
-// outlasts the view's source.
+// Unread yields the queue offsets of the messages that Sum counts as unread, apart from the work of the stage Released. It also
+// yields those of lost messages. The result outlasts the view's source.
 func (v *View) Unread(k pops.Key, span Span) iter.Seq[int64] {
 	gq := v.groupQueue(k.Queue(pops.FromTopic, span.ID))
 	kept := slices.Collect(v.keptUnread(gq, span.First))
@@ -113,6 +116,11 @@ func (v *View) unread(k pops.Key, span Span) Queue {
 	for at := range gq.Jobs {
 		if next <= at && at < span.End {
 			q.Unread--
+		}
+	}
+	for at := range v.Lost(names.Queue{Topic: k.Topic, ID: span.ID}, next, span.End) {
+		if !gq.Done[at] && gq.Jobs[at] == nil {
+			q.Unread, q.Lost = q.Unread-1, q.Lost+1
 		}
 	}
 	for q.Unfinished < span.End && gq.Done[q.Unfinished] {

@@ -23,6 +23,8 @@ type Source interface {
 	OffsetTopics(group string) []string
 	// RecordAt returns the header and the topic of the intact record at a physical offset, or nil.
 	RecordAt(physical int64) *commitlog.Record
+	// AppendFillers appends the queue offsets of the fillers in a range. It leaves out what it cannot read.
+	AppendFillers(fillers []int64, q names.Queue, from, to int64) []int64
 	// Delay returns the progress of a delay level.
 	Delay(level int) progress.Delay
 }

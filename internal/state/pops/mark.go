@@ -14,7 +14,7 @@ type MarkKind int64
 
 // The kinds of marks.
 const (
-	MarkLimit           MarkKind = iota + 1 // unrecorded jobs may reach Offset in this queue, and a window past the group's offset in any queue
+	MarkLimit           MarkKind = iota + 1 // unrecorded jobs may reach Offset in this queue, and a window past the group's offset in any queue; for Since see reason.go
 	MarkClosed                              // all jobs are recorded, which ends the limits
 	MarkHeld                                // the job was handed out Tries times; Deadline 0 means that it returns at once
 	MarkDone                                // the job is finished, although the group's offset has not passed it

@@ -16,7 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -57,7 +56,10 @@ var timerQueue = names.Queue{Topic: names.TimerTopic}
 
 // NewReader returns a reader that has read nothing.
 func NewReader(src Source) *Reader {
-	empty := State{Queues: map[GroupQueueKey]*GroupQueue{}, Unclean: map[Key]bool{}, Worked: map[Key]bool{}, pops: map[revive.Pop]*pop{}}
+	empty := State{
+		Queues: map[GroupQueueKey]*GroupQueue{}, Unclean: map[Key]bool{}, HeldSince: map[Key]int64{}, Worked: map[Key]bool{},
+		pops: map[revive.Pop]*pop{},
+	}
 	return &Reader{src: src, state: empty, lostMarks: map[Key]int64{}, resets: map[GroupQueueKey]int64{}}
 }
 
@@ -126,11 +128,6 @@ func (r *Reader) add(record *commitlog.Record, q names.Queue, at int64) {
 	} else {
 		r.lose(q, at, err)
 	}
-}
-
-// LastErrorOf returns the text of the last failure that a retry copy or a dead letter holds, or "".
-func LastErrorOf(r *commitlog.Record) string {
-	return string(message.Lookup(r.Properties, reserved.LastError))
 }
 
 func tagOf(r *commitlog.Record) string {
@@ -221,7 +218,7 @@ func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64
 func (r *Reader) addMarks(record *commitlog.Record) error {
 	k, marks, err := DecodeMarks(record.Body)
 	if len(marks) > 0 {
-		marks[0].LastError = LastErrorOf(record)
+		marks[0].LastError = storedError(record)
 	}
 	physical := record.PhysicalOffset
 	deleted := physical < r.src.DeletedAt(k.Topic)
@@ -247,9 +244,11 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 	switch m.Kind {
 	case MarkLimit:
 		r.state.Unclean[gq.Key], r.state.Worked[gq.Key] = true, true
+		r.state.HeldSince[gq.Key] = cmp.Or(r.state.HeldSince[gq.Key], m.Since)
 		gq.Limit = max(gq.Limit, m.Offset)
 	case MarkClosed:
 		delete(r.state.Unclean, gq.Key)
+		delete(r.state.HeldSince, gq.Key)
 	case MarkHeld:
 		if m.Offset >= gq.Next {
 			gq.job(m.Offset).hold(m)
@@ -322,6 +321,7 @@ func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
 			return nil, err
 		}
 	}
+	s.findHeld()
 	return s, nil
 }
 
@@ -360,7 +360,7 @@ func (r *Reader) addPoints() {
 				j.LastError = cmp.Or(a.lastError, j.LastError)
 			}
 			j.Points, j.Tries = append(j.Points, p.point), max(j.Tries, p.attempt.tries)
-			j.Marked, j.Recorded, j.Stored = false, true, false
+			j.Marked, j.Recorded, j.Stored, j.Keyed = false, true, false, j.Keyed || p.point.Keyed
 		}
 	}
 }

@@ -17,6 +17,8 @@ type State struct {
 	Queues map[GroupQueueKey]*GroupQueue
 	// Unclean holds the groups that may have unrecorded jobs.
 	Unclean map[Key]bool
+	// HeldSince holds the time from which a work queue of an unclean group has handed out jobs, in ms.
+	HeldSince map[Key]int64
 	// Worked holds the groups whose marks show that they have been open.
 	Worked map[Key]bool
 	// Newest is the last check point that was stored, or nil.
@@ -76,6 +78,8 @@ type Job struct {
 	Recorded  bool // its deadline is known; otherwise a process has died during its last attempt
 	Failed    bool // its worker has asked for a retry; but see InLine
 	Postponed bool // it is Failed, but has used no attempt with this record
+	Keyed     bool // it has a check point, and younger messages of its order key wait for it
+	Held      bool // a worker had it in a process that has not closed its work queue; see reason.go
 	Adopted   bool // only revive.OrderFile knows its last attempt
 	Stored    bool // only kvStore holds it
 	Removed   bool // its message is trimmed, or deleted with its topic

@@ -89,5 +89,5 @@ func (s Setter) Keep(p message.Properties) message.Properties {
 
 // ForRetry returns p without the properties that concern only the record that had them.
 func ForRetry(p message.Properties) message.Properties {
-	return p.Delete(Owner).Delete(Rank).Delete(InOrder).Delete(StandIn).Delete(LastError).Delete(FirstLetter)
+	return p.Delete(Owner).Delete(Rank).Delete(InOrder).Delete(StandIn).Delete(LastError).Delete(Died).Delete(FirstLetter)
 }

@@ -59,6 +59,8 @@ const (
 	StandIn = "_SYS_POP_ID"
 	// LastError holds the text of the last failure of the job of a copy, or of the first mark of a record of marks.
 	LastError = "_SYS_LAST_ERROR"
+	// Died marks a copy of a job whose process has died during the attempt before it.
+	Died = "_SYS_DIED"
 	// FirstLetter holds the store time and the queue offset of the dead letter of which retention has made a copy.
 	FirstLetter = "_SYS_FIRST_LETTER"
 	// Handle holds the receipt handle of a popped retry. For a message without it, the client builds the handle.
@@ -88,7 +90,7 @@ var Table = []Row{
 	rowsOf(Property, Client, message.PropertyMultiDispatch, message.PropertyLiteTopic),
 	// These say whose a copy is. In a send to a group's topic, the broker checks the first two and then sets them itself.
 	rowsOf(Property, Program, message.PropertyRetryTopic, Owner, FirstPop, OriginGroup, Rank, InOrder, Original, StandIn, LastError,
-		FirstLetter, "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
+		Died, FirstLetter, "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
 	// These name other records or queue offsets.
 	rowsOf(Property, Program, message.PropertyInnerNum, message.PropertyInnerBase, "DUP_INFO",
 		"TRANS_OFFSET", Handle, "POP_CK_OFFSET"),

@@ -170,7 +170,7 @@ func (s *Server) group(r *http.Request) (*View, error) {
 
 // findNext looks up the first message that a group has not consumed. The row stays as it is if no unit leads there.
 func (s *Server) findNext(l *lagRow) {
-	u, ok, err := s.dir.UnitAt(l.Topic, l.QueueID, max(l.Offset, l.End-l.Lag))
+	u, ok, err := s.dir.UnitAt(l.Topic, l.QueueID, max(l.Offset, l.End-l.Lag-l.Lost))
 	if err != nil || !ok || !u.Valid() || u.IsFiller() {
 		return
 	}

@@ -104,7 +104,7 @@ func (l *lister) visitPopped(r *read.LogRecord) error {
 	it := l.Origin(r)
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
 		j := groups[group]
-		it.Kind, it.Group, it.Due, it.LastError = Unacknowledged, group, j.Deadline, j.LastError
+		it.Kind, it.Group, it.Due, it.LastError = Unacknowledged, group, j.Deadline, j.Reason(&r.Record, l.dir.IsStopped)
 		it.Attempts = j.Attempts(&r.Record, group)
 		it.Retrying = j.Failed && !j.InLine()
 		it.Topic = cmp.Or(poppedTopic(string(r.Topic), group), it.Topic)

@@ -32,7 +32,7 @@ func withoutHistory(p message.Properties) message.Properties {
 		message.PropertyRetryTopic, property.ReconsumeTime, property.MaxReconsumeTimes, property.OriginMessageID,
 		property.ConsumeStartTime, property.MinOffset, property.MaxOffset, message.PropertyWait,
 		property.StartDeliverTime, message.PropertyInnerNum, message.PropertyInnerBase,
-		reserved.FirstPop, reserved.OriginGroup, reserved.Owner, reserved.Original, reserved.StandIn, reserved.LastError, reserved.Handle)
+		reserved.FirstPop, reserved.OriginGroup, reserved.Owner, reserved.Original, reserved.StandIn, reserved.LastError, reserved.Died, reserved.Handle)
 }
 
 func without(p message.Properties, names ...string) message.Properties {

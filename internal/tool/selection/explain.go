@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
@@ -44,6 +46,8 @@ func (s *Selection) Explain(ctx context.Context, d *read.Dir) []string {
 		why = append(why, `damage in the log may have destroyed such a message; "storectl check" counts what is lost`)
 	} else if v.skipped {
 		why = append(why, "a repair has skipped damage in the log, which may have destroyed such a message")
+	} else if slices.ContainsFunc(derive.RepairLosses(d.Mapped()), func(g derive.GivenUp) bool { return len(g.Lost) > 0 }) {
+		why = append(why, `a repair has given up messages, which may include such a message; "storectl repair DIR --list" shows it`)
 	}
 	if v.last != 0 {
 		why = append(why, fmt.Sprintf("the store covers %s to %s", listing.Clock(v.first), listing.Clock(v.last)))

@@ -66,7 +66,8 @@ func Open(ctx context.Context, name string, file File, limit int64, use func(fs.
 
 // addZip adds the members of a zip archive. Those that are compressed can only be read from their start.
 func addZip(members *bundlefs.Bundle, file File) error {
-	const encrypted = 1 // a bit of the flags
+	const encrypted = 1  // a bit of the flags
+	const methodAES = 99 // of WinZip and 7-Zip
 	z, err := zip.NewReader(file, file.Size())
 	if err != nil {
 		return fmt.Errorf("cannot be read as one whole zip archive (%w): %w", err, errOtherFormat)
@@ -79,8 +80,10 @@ func addZip(members *bundlefs.Bundle, file File) error {
 			m.Dir, m.Size = true, 0
 		case !mode.IsRegular():
 			continue
-		case f.Flags&encrypted != 0, f.Method != zip.Store && f.Method != zip.Deflate:
-			return fmt.Errorf("its member %q is encrypted, or compressed by another method than deflate: unpack the archive yourself", f.Name)
+		case f.Flags&encrypted != 0, f.Method == methodAES:
+			return errors.New("the archive is encrypted: unpack it with its password, and give the folder that holds commitlog")
+		case f.Method != zip.Store && f.Method != zip.Deflate:
+			return fmt.Errorf("its member %q is compressed by another method than deflate: unpack the archive yourself", f.Name)
 		case f.Method == zip.Store && f.CompressedSize64 == f.UncompressedSize64:
 			m.At, err = f.DataOffset()
 			if err != nil || m.At < 0 || m.Size < 0 || m.At > file.Size()-m.Size {

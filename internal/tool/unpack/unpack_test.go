@@ -148,6 +148,7 @@ func TestWhatIsNotReadIsNotCalledDamagedAndTakesNoMemory(t *testing.T) {
 		"padded.tgz":   append(compress(plain), 0, 0, 0),
 		"plain.tar.gz": plain, "plain.zip": plain, "twice.tar.gz": compress(compress(plain)), "xz.tgz": []byte("\xfd7zXZ\x00 and so on"),
 		"bzip2.zip": zipOf(t, zip.FileHeader{Name: "commitlog/0", Method: 12}), "secret.zip": zipOf(t, zip.FileHeader{Name: "commitlog/0", Flags: 1}),
+		"secret-aes.zip": zipOf(t, zip.FileHeader{Name: "commitlog/0", Flags: 1, Method: 99}),
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -156,6 +157,7 @@ func TestWhatIsNotReadIsNotCalledDamagedAndTakesNoMemory(t *testing.T) {
 		require.ErrorContains(t, err, "unpack", name)
 		require.NotRegexp(t, "damage|copy it again|not a whole", err.Error(), name)
 		require.Equal(t, strings.HasPrefix(name, "long"), strings.Contains(err.Error(), "--long"), name)
+		require.Equal(t, strings.HasPrefix(name, "secret"), strings.Contains(err.Error(), "password"), name)
 		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20), name)
 	}
 }

@@ -61,6 +61,9 @@ func Admit(a *cli.App, path string, need Need, logDirs []string) error {
 	if in.isStoreWith(path, need, logDirs) {
 		in.kind = store
 	}
+	if around := storeAround(path); around != "" && need != Read && isSetAside(path) {
+		in = recognised{kind: insideStore, places: []string{around}}
+	}
 	if in.kind == store && len(logDirs) == 0 && need != Read && need != Create && need != Scratch {
 		adviseMovedLog(a, path)
 	}
@@ -71,6 +74,8 @@ func Admit(a *cli.App, path string, need Need, logDirs []string) error {
 			path, strings.TrimPrefix(a.Verb.CommandPath(), "storectl "))
 	case in.kind == archive, need == Scratch:
 		return nil
+	case in.kind == ledgerFolder:
+		return in.refusal(path)
 	case in.kind == insideStore && need == Create:
 		return fmt.Errorf("%s lies inside the store %s: name a new directory outside it", path, in.places[0])
 	case need == Create, in.kind == otherFolder && need == Serve:
@@ -118,6 +123,8 @@ func (in recognised) refusal(path string) error {
 		return &NearStoreError{in.places, path, "inside"}
 	case aboveStore:
 		return &NearStoreError{in.places, path, "above"}
+	case ledgerFolder:
+		return fmt.Errorf("%s: %w", path, derive.ErrLedgerFolder)
 	case unfinishedCommand:
 		return fmt.Errorf("%s holds an unfinished %s: repeat that command to complete it", path, in.command)
 	case segment:

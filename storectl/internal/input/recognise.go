@@ -28,6 +28,7 @@ const (
 	aboveStore                    // a folder that has stores below it
 	segment                       // one file of a commit log
 	segmentFolder                 // a folder that has such files, itself or below it
+	ledgerFolder                  // the folder of a DLedger member, outside a store
 	unfinishedCommand             // the work directory of an interrupted command
 	otherFile
 	otherFolder
@@ -49,12 +50,14 @@ func recognise(name string) recognised {
 	switch {
 	case IsArchive(name):
 		return recognised{kind: archive}
-	case isFolder && isSurelyStore(name):
+	case isFolder && hasLog(name):
 		return recognised{kind: store}
 	}
 	switch around := storeAround(name); {
 	case around != "":
 		return recognised{kind: insideStore, places: []string{around}}
+	case isFolder && isSurelyStore(name):
+		return recognised{kind: store}
 	case err != nil:
 		return recognised{kind: absent}
 	case isFolder:
@@ -69,6 +72,9 @@ func recogniseFolder(dir string) recognised {
 	entries, err := volume.List(os.ReadDir, dir)
 	if err != nil {
 		return recognised{kind: store}
+	}
+	if derive.IsLedgerFolder(entries) {
+		return recognised{kind: ledgerFolder}
 	}
 	if command, ok := workdir.Unfinished(dir); ok {
 		return recognised{kind: unfinishedCommand, command: command}
@@ -108,10 +114,27 @@ func beginsWithRecord(name string) bool {
 	return derive.BeginsRecord(head[:n])
 }
 
+// hasLog reports whether a folder has segments of a commit log. Only then is a folder inside a store a store itself. Names alone do
+// not tell: the folder of a DLedger log has a "checkpoint", and the folder of the queues may have a topic "commitlog".
+func hasLog(dir string) bool {
+	log := filepath.Join(dir, layout.CommitLog)
+	entries, _ := os.ReadDir(log) // the verb meets the error again
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		_, isSegment := mappedfile.ParseSegmentName(e.Name())
+		return isSegment
+	})
+}
+
+// isSetAside reports whether a folder holds what a repair has moved out of a store. It may be read, but an undo needs it unchanged.
+func isSetAside(dir string) bool {
+	dir, _ = filepath.Abs(dir) // without a working directory, the verb fails anyway
+	return filepath.Base(dir) == derive.AsideDir && strings.HasPrefix(filepath.Base(filepath.Dir(dir)), derive.JournalPrefix)
+}
+
 // isSurelyStore reports whether a folder has a name that only a store uses.
 func isSurelyStore(dir string) bool {
 	entries, _ := os.ReadDir(dir) // recogniseFolder meets the error again
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+	return !derive.IsLedgerFolder(entries) && slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		switch e.Name() {
 		case layout.CommitLog, layout.Queues, layout.BatchQueues, layout.Extensions, layout.Import, layout.Restore:
 			return true

@@ -139,6 +139,9 @@ func (b *browser) emit(ctx context.Context, read func(*Listed) error) error {
 	job := new(Listed)
 	err := b.WhileUncut(ctx, func() error { return read(job) })
 	job.ID = job.Origin.ID()
+	if job.Died {
+		job.LastError = pops.WithDeath(job.LastError)
+	}
 	switch {
 	case errors.Is(err, mappedfile.ErrCorrupt):
 		job = nil
@@ -169,7 +172,7 @@ func (b *browser) readWork(w *backlog.Work, to *Listed) error {
 		return nil
 	}
 	to.Attempts += int(j.Tries)
-	to.LastError = cmp.Or(j.LastError, to.LastError)
+	to.LastError, to.Died = cmp.Or(j.LastError, to.LastError), to.Died && j.LastError == ""
 	if b.standing != Unread {
 		to.Due = j.Deadline
 	}

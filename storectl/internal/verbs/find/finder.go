@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -38,11 +39,12 @@ type finder struct {
 	maxScan               int64
 
 	looked find.Looked // the last scan
+	loss   string      // why the only lookup has found nothing, if its message is lost
 }
 
 // lookup holds the searches for one value of a flag.
 type lookup struct {
-	name     string
+	value    any
 	searches []matches
 }
 
@@ -69,7 +71,7 @@ func (f *finder) way() string {
 func (f *finder) lookups(ctx context.Context, a *cli.App, d *read.Dir) (all []lookup) {
 	way, o := f.way(), find.Options{MaxScan: f.maxScan, Looked: &f.looked, Unpack: true}
 	add := func(value any, searches ...matches) {
-		all = append(all, lookup{fmt.Sprintf("--%s %v", way, value), searches})
+		all = append(all, lookup{value, searches})
 	}
 	inPlaces := func(want find.Filter) (searches []matches) {
 		for _, p := range f.Places() {
@@ -167,11 +169,42 @@ func (f *finder) search(ctx context.Context, a *cli.App, d *read.Dir, keep func(
 				}
 			}
 			if empty && len(lookups) > 1 {
-				a.Missing(fmt.Errorf("%s: %w", l.name, errNoRecord))
+				a.Missing(fmt.Errorf("--%s %v: %w", f.way(), l.value, noRecord(f.lossOf(ctx, d, l))))
+			} else if empty {
+				f.loss = f.lossOf(ctx, d, l)
 			}
 		}
 		f.reportUnmetKeys(a)
 	}
+}
+
+// lossOf returns a sentence if a lookup names a message that is lost.
+func (f *finder) lossOf(ctx context.Context, d *read.Dir, l lookup) (loss string) {
+	switch way := f.way(); {
+	case way == "offset":
+		return d.LossAt(ctx, l.value.(int64))
+	case way == "id":
+		return d.LossOfID(ctx, l.value.(string))
+	case way == "arguments" && f.named.ID != "":
+		return d.LossOfID(ctx, f.named.ID)
+	case way == "arguments":
+		return d.LossIn(ctx, f.named.Topic, *f.named.Queue, f.named.FromQueueOffset)
+	case way == "queue-offset":
+		for _, p := range f.Places() {
+			if loss == "" && p.Queue != nil {
+				loss = d.LossIn(ctx, p.Topic, *p.Queue, l.value.(int64))
+			}
+		}
+	}
+	return loss
+}
+
+// noRecord returns errNoRecord with its cause, which may be empty.
+func noRecord(loss string) error {
+	if loss == "" {
+		return errNoRecord
+	}
+	return fmt.Errorf("%w; %s", errNoRecord, loss)
 }
 
 // reportUnmetKeys names the keys without a match at the end of a search.
@@ -225,7 +258,10 @@ func (f *finder) each(ctx context.Context, a *cli.App, d *read.Dir, limit int64,
 
 func (f *finder) conclude(ctx context.Context, a *cli.App, d *read.Dir, found, enough bool) {
 	if !found && a.Status() < cli.StatusTrouble { // after a read error, the record may still exist
-		a.Missing(errNoRecord)
+		a.Missing(noRecord(f.loss))
+	}
+	if f.loss != "" {
+		return
 	}
 	// A key or a time can have further matches. The other ways name one message, so they are complete once it is found.
 	way := f.way()
@@ -267,10 +303,11 @@ func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *read.Dir, limit
 	})
 }
 
-// recordAt yields the record at a physical offset, if there is one.
+// recordAt yields the record at a physical offset, unless there is none, or only a filler in the place of a lost one.
 func recordAt(a *cli.App, d *read.Dir, offset int64) matches {
 	return func(yield func(read.LogRecord, error) bool) {
-		if r, ok, err := d.RecordAt(offset, a.Finding); ok || err != nil {
+		r, ok, err := d.RecordAt(offset, a.Finding)
+		if found := ok && !derive.StandsForLoss(&r.Record); found || err != nil {
 			yield(r, err)
 		}
 	}

@@ -187,11 +187,19 @@ func printEvents(ctx context.Context, a *cli.App, d *read.Dir, id, topic string)
 		return err
 	}
 	if len(events) == 0 {
-		a.Missing(fmt.Errorf("message %s was not found in the store", id))
-		explainAbsence(ctx, a, d, "")
+		reportNoEvents(ctx, a, d, id)
 	}
 	eventTable(a, events...)
 	return nil
+}
+
+func reportNoEvents(ctx context.Context, a *cli.App, d *read.Dir, id string) {
+	if loss := d.LossOfID(ctx, id); loss != "" {
+		a.Missing(fmt.Errorf("message %s was not found in the store; %s", id, loss))
+		return
+	}
+	a.Missing(fmt.Errorf("message %s was not found in the store", id))
+	explainAbsence(ctx, a, d, "")
 }
 
 func eventTable(a *cli.App, events ...why.Event) {

@@ -145,7 +145,7 @@ func answerWhy(ctx context.Context, a *cli.App, d *read.Dir, q why.Request) erro
 	if w.Break == 0 && q.ID != "" && !looksLikeID(q.ID) {
 		a.Remark(fmt.Sprintf("%q was read as a message id; if it is a topic, add QUEUE and OFFSET", q.ID))
 	}
-	if w.Break == 0 && w.Steps[0].File == "" { // there is no record
+	if w.Break == 0 && w.Steps[0].File == "" && w.Steps[0].What != why.StepLoss { // there is no record
 		explainAbsence(ctx, a, d, q.Topic)
 	}
 	if w.Break >= 0 {

@@ -75,7 +75,7 @@ func keepGroups(a *cli.App, s *stat.Result, groups []string) {
 	s.Lags = slices.DeleteFunc(s.Lags, func(l stat.GroupLag) bool { return len(groups) > 0 && !slices.Contains(groups, l.Group) })
 	for _, group := range groups {
 		if !slices.ContainsFunc(s.Lags, func(l stat.GroupLag) bool { return l.Group == group }) {
-			a.Remark(fmt.Sprintf("the group %q has no stored offset; without --group, all groups are listed", group))
+			a.Remark(fmt.Sprintf("the group %q has no stored offset, or is deleted; without --group, all groups are listed", group))
 		}
 	}
 }

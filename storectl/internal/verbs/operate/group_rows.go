@@ -84,6 +84,9 @@ func resetCells(r *groupadmin.Row) []any {
 }
 
 func stateCell(r *groupadmin.Row) string {
+	if r.Deleted {
+		return "deleted"
+	}
 	state := "active"
 	if r.Paused {
 		state = "paused"
