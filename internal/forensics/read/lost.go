@@ -16,6 +16,9 @@ import (
 
 // LossAt explains the absence of a record at a physical offset.
 func (d *Dir) LossAt(ctx context.Context, physical int64) string {
+	if r, ok, _ := d.RecordAt(physical, finding.Ignore); ok && !derive.StandsForLoss(&r.Record) { // a filter has hidden it
+		return ""
+	}
 	if d.isSkipped(ctx, physical) {
 		return fmt.Sprintf("the message was lost to damage: the log was damaged at offset %d, and a repair has skipped that part", physical)
 	}
@@ -37,6 +40,10 @@ func (d *Dir) LossOfID(ctx context.Context, id string) string {
 
 // LossIn explains the absence of a message at a queue offset.
 func (d *Dir) LossIn(ctx context.Context, topic string, id int32, at int64) string {
+	u, ok, _ := d.UnitAt(topic, id, at)
+	if ok && u.Valid() && !u.IsFiller() { // a later message may have the offset of a lost one
+		return ""
+	}
 	for _, g := range derive.RepairLosses(d.Mapped()) {
 		switch {
 		case !g.HasMessage(topic, id, at):
@@ -50,7 +57,6 @@ func (d *Dir) LossIn(ctx context.Context, topic string, id int32, at int64) stri
 	if err != nil || at < 0 {
 		return ""
 	}
-	u, ok, _ := d.UnitAt(topic, id, at)
 	mayHaveLostStart := u.Unit != consumequeue.Filler() && derive.SkippedBefore(d.Mapped(), 0) > 0
 	mayBeLost := at >= first || mayHaveLostStart // fillers also precede the first message of a copy
 	inGap := ok && u.IsFiller() && mayBeLost

@@ -26,3 +26,16 @@ func FuzzAJournalOnlyLowersTheMarker(f *testing.F) {
 		require.True(t, 0 <= stop.LogEnd && stop.LogEnd <= 900 && stop.Dispatched == stop.LogEnd && stop.LastRecord < stop.LogEnd, "%+v", stop)
 	})
 }
+
+func FuzzARepairHasCutOnlyWhatFollowsItsEnd(f *testing.F) {
+	f.Add([]byte(`{"state":"done","logEnd":100,"steps":[{"op":"patch","file":"commitlog/00000000000000000000","offset":100,"length":50}]}`), int64(120))
+	f.Fuzz(func(t *testing.T, journal []byte, physical int64) {
+		fsys := mappedfile.IOFS(fstest.MapFS{"lost+found/repair.1/journal.json": {Data: journal}})
+		for _, g := range derive.RepairLosses(fsys) {
+			require.Equal(t, "lost+found/repair.1", g.Journal)
+			if g.HasCut(fsys, physical) {
+				require.LessOrEqual(t, *g.LogEnd, physical)
+			}
+		}
+	})
+}
