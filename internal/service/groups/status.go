@@ -124,7 +124,7 @@ func (s *Service) Lag(ctx context.Context, k pops.Key, id int32) (int64, error) 
 	if next >= span.End {
 		return 0, nil
 	}
-	lost, err := s.Jobs.CountLost(ctx, q, next, span.End)
+	lost, err := s.Jobs.CountLost(context.WithoutCancel(ctx), q, next, span.End) // an ended context does not fail a lag
 	return span.End - next - lost, err
 }
 
