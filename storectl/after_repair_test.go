@@ -72,6 +72,9 @@ func TestSkippedMessagesAreLostAndNoLag(t *testing.T) {
 		requireLost(t, dir, 20371, 6)
 		requireLag(t, dir, 100, 168)
 		require.Contains(t, printed(t, cli.StatusFindings, "why", dir, "GoldenNormal", "1", "8"), "6 messages to finish")
+
+		namesrv := startBroker(t, "--store", dir, "--set", "fileReservedTime=240000", "--set", "mappedFileSizeCommitLog=262144")
+		require.Contains(t, succeed(t, "group", "status", "--namesrv="+namesrv, "-g", "GoldenNormalGroup", "--json"), `"unread":168,`)
 	}
 }
 

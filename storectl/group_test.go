@@ -44,6 +44,7 @@ func TestGroupGivesTheSameAnswersOnADirectoryAndOnABroker(t *testing.T) {
 			require.Contains(t, succeed(t, append(strings.Fields("group "+step[0]), place, "-g", "GoldenRetryGroup", "--json")...), step[1], step[0])
 		}
 		require.NotContains(t, succeed(t, "group", "list", place), "GoldenRetryGroup")
+		require.Contains(t, succeed(t, "group", "status", place, "-g", "GoldenRetryGroup"), " deleted\n")
 		for args, want := range map[string]string{
 			"pause -g Typo": "there is no group Typo",
 			"reset -g GoldenRetryGroup -t Typo --to end": "no topic Typo",
