@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -39,8 +40,9 @@ type checkpointer struct {
 	mu      sync.Mutex          // held during a checkpoint
 	last    recovery.Checkpoint // content of the file, unless that is blank
 	counter ends.Counter
-	units   int64  // in the marker
-	settled *int64 // for the marker
+	units   int64           // in the marker
+	settled *int64          // for the marker
+	delays  map[int32]int64 // for the marker
 
 	file      sync.Mutex // held while the file is written; taken after mu
 	blank     bool       // the file claims nothing
@@ -100,7 +102,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 	s := c.store
 	resumed := c.resumed.Load()
 	offset := s.dispatch.Offset.Load()
-	settled := s.settledUpTo(offset) // a position too, so it is read before the syncs
+	settled, delays := s.settledUpTo(offset), s.verifiedDelays() // positions too, so they are read before the syncs
 	claim, err := c.claims.Sync(ctx, offset)
 	if err != nil {
 		return err
@@ -114,13 +116,13 @@ func (c *checkpointer) write(ctx context.Context) error {
 		claim.Physic = max(c.last.Physic, claim.Logics)
 	}
 	claim.Units = c.countUnits(offset)
-	staleMarker := claim.Units != c.units // a copy may drop or learn of a queue without a record
+	staleMarker := claim.Units != c.units || !maps.Equal(delays, c.delays) // a copy may drop or learn of a queue without a record
 	next := c.claims.Advance(derive.Checkpoint(c.last), claim)
 	written, err := c.writeFile(recovery.Checkpoint(next), resumed, staleMarker)
 	if !written {
 		return err
 	}
-	c.settled = &settled
+	c.settled, c.delays = &settled, delays
 	return s.saveMarker(&claim.Positions)
 }
 
@@ -142,6 +144,14 @@ func (s *Store) settledUpTo(offset int64) int64 {
 	return offset
 }
 
+// verifiedDelays returns the offsets of the delay levels for the marker. Those of a copy or a member may be ahead of its log.
+func (s *Store) verifiedDelays() map[int32]int64 {
+	if s.Mode().isFed() {
+		return nil
+	}
+	return s.delays.Verified()
+}
+
 // recordCleanStop makes everything durable and records that in the store's marker.
 func (s *Store) recordCleanStop(ctx context.Context) error {
 	if err := s.checkpoints.write(ctx); err != nil {
@@ -160,7 +170,7 @@ func (s *Store) recordCleanStop(ctx context.Context) error {
 	h := s.checkpoints.claims.Positions(end)
 	h.LogEnd, h.LastRecord, h.Index = end, s.lastRecord(), mark
 	h.Fingerprint = recovery.Fingerprint(s.queues, s.index, s.tx)
-	s.checkpoints.settled = new(s.settledUpTo(end))
+	s.checkpoints.settled, s.checkpoints.delays = new(s.settledUpTo(end)), s.verifiedDelays()
 	if err := s.saveMarker(h); err != nil {
 		return err
 	}
@@ -182,7 +192,7 @@ func (s *Store) saveMarker(h *derive.Positions) error {
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,
 	}
-	m.HasCatalog = s.hasCatalog()
+	m.HasCatalog, m.Delays = s.hasCatalog(), s.checkpoints.delays
 	if s.tx != nil {
 		m.StateSegmentSize, m.RedoSegmentSize = s.shape.stateSegment, s.shape.redoSegment
 	}

@@ -3,12 +3,14 @@ package assembly
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
@@ -99,8 +101,9 @@ type opener struct {
 	parts        *recovery.Parts
 	warnings     []recovery.Warning // from loading config/
 	lastStop     *ownfile.CleanStop // from the marker, or nil
-	noCheckpoint bool               // the file is missing, damaged or blank
-	refused      bool               // the store is read-only, and a writer would be refused
+	delayHistory delays.History
+	noCheckpoint bool // the file is missing, damaged or blank
+	refused      bool // the store is read-only, and a writer would be refused
 }
 
 func newOpener(dir string, opts Options, try *attempt) *opener {
@@ -160,7 +163,10 @@ func (s *opener) review(ctx context.Context) error {
 		return err
 	}
 	s.reviewMissed()
-	if err := s.services.review(ctx, s.unsettled()); err != nil || s.Mode().OnlyReads() {
+	if err := s.services.review(ctx, s.unsettled()); err != nil {
+		return err
+	}
+	if err := s.verifyDelays(ctx); err != nil || s.Mode().OnlyReads() {
 		return err
 	}
 	if s.Mode().isMember() { // a member gets batches that it has not committed
@@ -182,6 +188,23 @@ func (s *opener) review(ctx context.Context) error {
 		return nil
 	}
 	return s.SaveOrPostponeProgress() // after a crash, the old progress would hide the messages that take those queue offsets
+}
+
+// verifyDelays holds the progress of the delay levels against the log, and reports what was wrong.
+func (s *opener) verifyDelays(ctx context.Context) error {
+	if s.refused { // the queues are not recovered
+		return nil
+	}
+	found, err := s.delays.Verify(ctx)
+	for _, d := range found {
+		w := recovery.Warning{Kind: kinds.DelayProgress, File: layout.DelayOffsets}
+		w.Text = fmt.Sprintf("the log does not confirm the saved progress of delay level %d: %v; the level continues at %d", d.Level, d, s.progress.Delay(d.Level).Offset)
+		if d.Unsure() {
+			w.Kind = kinds.DelayUnknown
+		}
+		s.report.Warnings = append(s.report.Warnings, w)
+	}
+	return err
 }
 
 // unsettled returns the physical offset from which the services must review the log.

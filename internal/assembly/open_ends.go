@@ -103,7 +103,7 @@ func (s *opener) reportGroups(found []*groupPastEnd) {
 // rebuiltKinds are the warnings of recovery after which the store is whole again, because the log has all that was wrong.
 var rebuiltKinds = []string{
 	kinds.QueueBehind, kinds.QueueGone, kinds.QueueFileGone, kinds.WrongUnit, kinds.IndexRebuilt,
-	kinds.Checkpoint, kinds.StaleRedo, kinds.StateTable, kinds.DelayLevels, mappedfile.ForeignFile,
+	kinds.Checkpoint, kinds.StaleRedo, kinds.StateTable, kinds.DelayLevels, kinds.DelayProgress, mappedfile.ForeignFile,
 }
 
 // trackLosses records what recovery has found that can explain a group past the end.

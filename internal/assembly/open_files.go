@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -118,12 +119,20 @@ func nameOption(option remedy.Phrase, err error) error {
 }
 
 // loadConfig reads the files of config/. A damaged file without a backup is an error, because treating it as empty
-// would make every group start again.
+// would make every group start again. Only the progress of the delay levels can be found in the log.
 func (s *opener) loadConfig() error {
 	s.progress = progress.New(s.dialect.Name, s.opts.ConsumerOffsetsFile)
 	for _, t := range append(s.progress.Files(), s.opts.Tables...) {
 		notice, err := config.Load(s.fsys, t)
-		if damage, ok := errors.AsType[*config.DamageError](err); ok && !s.Mode().OnlyReads() {
+		damage, damaged := errors.AsType[*config.DamageError](err)
+		if damaged && t.File() == layout.DelayOffsets {
+			s.warnings = append(s.warnings, recovery.Warning{
+				Kind: kinds.DelayProgress, File: damage.File, Offset: damage.Offset, Text: "the file cannot be read, so the log decides what was delivered",
+			})
+			s.progress.MarkUnsaved()
+			continue
+		}
+		if damaged && !s.Mode().OnlyReads() {
 			return &recovery.RefusedError{
 				Kind: kinds.DamagedTable, File: damage.File, Offset: damage.Offset, Err: err,
 				Text: damage.Err.Error() + "; nothing was changed: correct the file, restore it, or remove it and its .bak to start without it",
@@ -142,6 +151,7 @@ func (s *opener) loadConfig() error {
 			})
 		}
 	}
+	s.delayHistory.Lost = len(s.progress.Delays()) == 0
 	if t := s.progress.OffsetsFile(); t.Ignored() != "" {
 		s.opts.Logger.Warn("the store has two files of consumer offsets; only one is used", "file", t.File(), "ignored", t.Ignored())
 	}

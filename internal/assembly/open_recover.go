@@ -87,7 +87,7 @@ func (s *opener) runRecovery(ctx context.Context) error {
 	s.dispatch = dispatch.New(s.parts, live, live.Offset(), s.opts.Logger)
 	s.dispatch.Reserve = s.reserve
 	claims := derive.Checkpointer{Log: s.log, Index: s.index, Tx: (*derive.Transactions)(s.tx), Dialect: s.dialect, Live: live}
-	s.checkpoints = &checkpointer{store: s.Store, claims: claims, last: s.parts.Checkpoint}
+	s.checkpoints = &checkpointer{store: s.Store, claims: claims, last: s.parts.Checkpoint, delays: s.delayHistory.Marker}
 	settledIsSaved := s.lastStop != nil && s.lastStop.Settled != nil
 	if settledIsSaved || !report.Unclean { // see progress.Tables.Replay
 		s.checkpoints.settled = new(min(s.unsettled(), report.LogEnd))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/kinds"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -44,11 +45,16 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 	s.report, s.refused = &d.Report, d.Refused != nil
 	s.completeReport()
 	changes, err := d.Changes(ctx, s.parts)
-	if err != nil || s.refused || !slices.ContainsFunc(s.ConsumerOffsets(), s.pastUnits) {
+	hasDelays := len(slices.Collect(s.queues.Queues(names.ScheduleTopic))) > 0 || len(s.progress.Delays()) > 0
+	if err != nil || s.refused || !hasDelays && !slices.ContainsFunc(s.ConsumerOffsets(), s.pastUnits) {
 		return d, changes, err
 	}
-	warnings, err := foreseeGroups(ctx, dir, opts)
-	d.Warnings = append(d.Warnings, warnings...)
+	warnings, err := foreseeProgress(ctx, dir, opts)
+	for _, w := range warnings {
+		if !slices.Contains(d.Warnings, w) {
+			d.Warnings = append(d.Warnings, w)
+		}
+	}
 	return d, changes, err
 }
 
@@ -58,14 +64,17 @@ func (s *opener) pastUnits(p progress.Offset) bool {
 	return p.Offset > max(end, s.ends.Next(p.Topic, p.QueueID))
 }
 
-// foreseeGroups returns the warnings of groups past the end. It opens the store for reading, which applies the rule in memory.
-func foreseeGroups(ctx context.Context, dir string, opts Options) ([]recovery.Warning, error) {
+// foreseeProgress returns the warnings of groups past the end and of delay levels. It opens the store for reading, which applies the
+// rules in memory.
+func foreseeProgress(ctx context.Context, dir string, opts Options) ([]recovery.Warning, error) {
 	opts.Mode, opts.Recovery.Progress = ModeOf(true, opts.Mode.Holds()), nil
 	opts.Backup = nil
 	s, err := Open(ctx, dir, &opts)
 	if err != nil {
 		return nil, err
 	}
-	isOther := func(w recovery.Warning) bool { return w.Kind != kinds.OffsetPastEnd }
+	isOther := func(w recovery.Warning) bool {
+		return w.Kind != kinds.OffsetPastEnd && w.Kind != kinds.DelayProgress && w.Kind != kinds.DelayUnknown
+	}
 	return slices.DeleteFunc(s.report.Warnings, isOther), s.Close(ctx)
 }

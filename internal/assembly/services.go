@@ -31,7 +31,9 @@ func (s *opener) createServices() error {
 	store, checks := serviceStore{s.writer, s.Store}, s.opts.Checks
 	checks.Every = cmp.Or(checks.Every, time.Duration(s.dialect.CheckIntervalMillis)*time.Millisecond)
 	checks.Logger = s.opts.Logger
+	s.delayHistory.Closed = !s.report.Unclean && s.lastStop != nil && s.lastStop.LogEnd == s.report.LogEnd
 	s.delays = delay.New(store, delay.Options{
+		History: s.delayHistory, Member: s.Mode().isMember() || belongsToGroup(s.fsys),
 		Deriver: s.deriver, Hold: s.Mode().Holds(), Refusal: s.CheckWritable, Ended: s.hasEnded, Logger: s.opts.Logger,
 	})
 	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Logger: s.opts.Logger})

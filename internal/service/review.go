@@ -32,6 +32,13 @@ func (l *LateReview) Settled() int64 {
 	return progress.All
 }
 
+// CaughtUp reports whether the queues have all records that the log had at the first review.
+func (l *LateReview) CaughtUp(s Store) bool {
+	due := l.due.Load()
+	_, end := s.Reader().Bounds()
+	return due == nil || s.Reader().Dispatched() >= min(end, due.end)
+}
+
 // Finish calls review if that is due and the queues have caught up. It reports whether nothing is left to do.
 func (l *LateReview) Finish(s Store, review func(from int64) error) (done bool, _ error) {
 	l.mu.Lock()
@@ -40,7 +47,7 @@ func (l *LateReview) Finish(s Store, review func(from int64) error) (done bool, 
 	if due == nil {
 		return true, nil
 	}
-	if _, end := s.Reader().Bounds(); s.Reader().Dispatched() < min(end, due.end) {
+	if !l.CaughtUp(s) {
 		return false, nil
 	}
 	err := review(due.from)

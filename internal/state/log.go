@@ -22,6 +22,8 @@ type Log struct {
 	SegmentSize int64
 	// Mapped, if set, lets Scan read the mappings of the open log. That saves a copy of each byte.
 	Mapped *mappedfile.Queue
+	// OnDamage, if set, is called before Scan goes on after damage or a gap.
+	OnDamage func()
 }
 
 // LogOf returns the files of an open log. They lack what is still staged.
@@ -49,6 +51,9 @@ func (l Log) Walk(ctx context.Context) Walk {
 func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Record)) (unreadable int64, err error) {
 	next := max(from, l.Start())
 	pass := func(at, size int64) {
+		if at > next && l.OnDamage != nil {
+			l.OnDamage()
+		}
 		unreadable, next = unreadable+max(0, at-next), max(next, at+size)
 	}
 	for _, seg := range l.Segments {

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -115,6 +116,11 @@ func (c *configChecker) compareOffsets(ctx context.Context, queues map[names.Que
 		}
 	}
 	return slowest
+}
+
+// compareDelays compares the progress of the delay levels with the deliveries in the log.
+func (c *configChecker) compareDelays(ctx context.Context) error {
+	return timers.CheckDelays(ctx, c.dir, &c.Delays, func(level int, f finding.Finding) { c.reportAtKey(finding.Decimal(int64(level)), f) })
 }
 
 // reportMissed reports the messages that retention has taken from each group. The store is sound all the same.

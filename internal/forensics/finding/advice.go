@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
@@ -95,6 +96,9 @@ func (f Finding) remedyForFile() remedy.Remedy {
 			r.Action = remedy.Copy
 		}
 	case derive.ConfigDir:
+		if f.File == layout.DelayOffsets && (f.Kind == BadFile || f.Kind == OffsetBeyond) {
+			return remedyByKind[WrongDelay]
+		}
 		if f.Kind == BadFile {
 			return byHand(r.Reason, "stop the broker and correct the file, or replace it with its .bak or another good copy")
 		}
@@ -209,6 +213,11 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	BadTimerNote:      byHand("timed messages that were delivered or cancelled may arrive again", "if a later release wrote the store, use that release; otherwise expect the repeats"),
 	BadCatalogRecord:  byHand("removed messages may be served again, and values may be out of date", "if a later release wrote the store, use that release; otherwise repeat the removals and set the values again"),
 	BadCatalogFile:    byHand("the store may refuse to open, and values whose records have expired may be lost", "stop the store and restore the file from a backup, or remove it; then look at the result with the verb values"),
+
+	WrongDelay: by("RocketMQ believes the file, and loses or repeats delayed messages; rocketstore believes the log", remedy.Recover),
+	DelayOvertaken: byHand("RocketMQ delivers the later messages again; rocketstore does not",
+		"for rocketstore, nothing; before RocketMQ takes the store over, let rocketstore deliver the message that waits"),
+	TimersBehind: by("RocketMQ 5 delivers the last timed messages again; rocketstore does not", remedy.Recover),
 
 	KeptFiles: byHand("RocketMQ needs `storectl convert` first: 4 and 5 refuse to start on this directory, and 3 skips the kept messages",
 		"nothing; before RocketMQ takes the store over, run the verb convert"),

@@ -88,6 +88,10 @@ const (
 	MissingGroup Kind = "group missing from the settings"
 	// GroupDisabled: a group has unread messages but is not allowed to consume.
 	GroupDisabled Kind = "group may not consume"
+	// WrongDelay: with the saved progress of a delay level, RocketMQ would skip or repeat messages.
+	WrongDelay Kind = "delay progress contradicts the log"
+	// DelayOvertaken: a level has delivered messages after one that still waits. RocketMQ's single offset cannot say that.
+	DelayOvertaken Kind = "delayed message overtaken"
 	// TimersWaiting: messages wait for their delivery time. This is no fault.
 	TimersWaiting Kind = "timer messages waiting"
 	// BadTimerFile: the timer log or the wheel is damaged or missing.

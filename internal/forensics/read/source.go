@@ -174,6 +174,16 @@ func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, er
 	return r, nil
 }
 
+// TagsCode returns the third field of a unit, or 0 if the queue files lack it.
+func (s *Source) TagsCode(topic string, id int32, at int64) int64 {
+	if q := s.queue(topic, id); at >= q.first {
+		u, _, _ := q.units.Unit(at)
+		return u.TagsCode
+	}
+	u, _, _ := s.dir.UnitAt(topic, id, at)
+	return u.TagsCode
+}
+
 func (s *Source) keptRecord(q *sourceQueue, at int64) (_ *commitlog.Record, err error) {
 	var ok bool
 	s.record, ok, err = s.Log.kept.message(q.name, at, finding.Ignore)

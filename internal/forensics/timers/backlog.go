@@ -68,7 +68,7 @@ func (s *groupSource) Delay(level int) progress.Delay {
 	if s.delays == nil {
 		saved := new(config.DelayOffsets)
 		unloaded := s.dir.LoadTable(saved, finding.Ignore)
-		_, err := s.dir.ApplyDeliveries(s.ctx, saved)
+		_, err := ApplyDeliveries(s.ctx, s.dir, saved)
 		s.delays, s.err = progress.Of(nil, saved), cmp.Or(s.err, unloaded, err)
 	}
 	return s.delays.Delay(level)

@@ -81,7 +81,7 @@ func (w *tracer) followLevel(ctx context.Context, waits, delivered *read.LogReco
 	if delivered != nil && !w.mayBeUndone(delivered) {
 		return arrived()
 	}
-	finished, err := w.dir.ApplyDeliveries(ctx, &w.Delays)
+	finished, err := timers.ApplyDeliveries(ctx, w.dir, &w.Delays)
 	if err != nil {
 		return err
 	} else if delivered != nil && finished(&waits.Record) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -132,7 +133,7 @@ func (w *tracer) tellScheduled(ctx context.Context, r *read.LogRecord, group str
 	if w.nextFor(r, group) != nil || w.isRequested(r) { // followDelay tells of a requested one
 		return nil
 	}
-	finished, err := w.dir.ApplyDeliveries(ctx, &w.Delays)
+	finished, err := timers.ApplyDeliveries(ctx, w.dir, &w.Delays)
 	if err != nil {
 		return err
 	}

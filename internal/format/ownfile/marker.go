@@ -30,6 +30,9 @@ type Marker struct {
 	Log               *LogPlaces `json:"log,omitempty"`         // nil if the commit log is inside the store
 	Clean             *CleanStop `json:"clean,omitempty"`       // nil if nothing is known about the last stop
 
+	// Delays has the offset of each delay level that has a queue, as of the last checkpoint. A copy and a member write none.
+	Delays map[int32]int64 `json:"delays,omitempty"`
+
 	// Since55 means that RocketMQ 5.5 or later has written the store, or the source of its conversion.
 	Since55 bool `json:"since55,omitempty"`
 

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"log/slog"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -40,11 +41,23 @@ type Options struct {
 	Deriver *derive.Deriver
 	// Hold turns delivery off.
 	Hold bool
+	// Member means that the progress comes from a broker group, together with the log.
+	Member bool
 	// Refusal returns why the store accepts no messages at present, or nil.
 	Refusal func() error
 	// Ended reports whether a waiting record is a retry that its group no longer wants. It may be nil.
-	Ended  func(context.Context, *commitlog.Record) (bool, error)
-	Logger *slog.Logger
+	Ended func(context.Context, *commitlog.Record) (bool, error)
+	// History is what the opening has found.
+	History delays.History
+	Logger  *slog.Logger
+}
+
+// unwanted reports whether a waiting record is finished without a copy.
+func (o *Options) unwanted(ctx context.Context, s service.Store, r *commitlog.Record) (bool, error) {
+	if removed := s.Removed(r); removed || o.Ended == nil {
+		return removed, nil
+	}
+	return o.Ended(ctx, r)
 }
 
 // Service is the [service.Service] of the delay levels. Between two calls, all its state is in the store's progress.
@@ -55,6 +68,8 @@ type Service struct {
 	strays *service.Strays
 	late   service.LateReview
 	turn   service.Turn // held during a pass over a level
+	// verified is set once the progress has been held against the log.
+	verified atomic.Bool
 }
 
 // New returns the service of a store.
@@ -135,6 +150,9 @@ func isOver(until, now int64) bool { return now >= until || until-now > retryAft
 func (s *Service) deliverDue(ctx context.Context, levels []*level) (time.Duration, error) {
 	reviewed, err := s.late.Finish(s.store, func(from int64) error {
 		err := s.review(ctx, from)
+		if err == nil {
+			_, err = s.Verify(ctx)
+		}
 		s.LowerProgress() // only now do the queues show their ends
 		for _, l := range levels {
 			l.resume()

@@ -293,10 +293,8 @@ func (l *level) stage(ctx context.Context, q *consumequeue.Queue, at int64, u co
 	if err != nil {
 		return service.MessageError(err) // also for damage: a rebuild or a restored segment may bring the message back
 	}
-	m, removed := r.Message(), s.Removed(&r)
-	if !removed && l.opts.Ended != nil {
-		removed, err = l.opts.Ended(ctx, &r)
-	}
+	m := r.Message()
+	removed, err := l.opts.unwanted(ctx, s, &r)
 	v.Release()
 	if removed || err != nil {
 		return err

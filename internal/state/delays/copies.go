@@ -1,7 +1,9 @@
 package delays
 
 import (
+	"cmp"
 	"encoding/binary"
+	"slices"
 	"strconv"
 
 	"github.com/cespare/xxhash/v2"
@@ -57,6 +59,7 @@ func IsCopyOf(waiting *commitlog.Record) func(*commitlog.Record) bool {
 type copies struct {
 	byIdentity map[identity]twins
 	left       int
+	last       int64 // physical offset of the last copy
 }
 
 type twins struct {
@@ -65,18 +68,19 @@ type twins struct {
 	born, stored int64 // its times, ms
 }
 
-// collect adds a record to the copies of its level, if it is one.
-func collect(byLevel map[int]*copies, r *commitlog.Record) {
+// collect adds a record to the copies of its level, and reports whether it is one.
+func collect(byLevel map[int]*copies, r *commitlog.Record) bool {
 	level := deliveredBy(r)
 	if level == 0 {
-		return
+		return false
 	}
 	if byLevel[level] == nil {
 		byLevel[level] = &copies{byIdentity: map[identity]twins{}}
 	}
 	c, id := byLevel[level], identityOf(r)
 	c.byIdentity[id] = twins{c.byIdentity[id].n + 1, r.PhysicalOffset, r.BornTimestamp, r.StoreTimestamp}
-	c.left++
+	c.left, c.last = c.left+1, r.PhysicalOffset
+	return true
 }
 
 // take removes a copy of the waiting record at a physical offset, and reports whether there was one.
@@ -94,16 +98,15 @@ func (c *copies) take(id identity, physical int64) bool {
 // takeForWaiting removes the copies of the messages that wait, and calls found for each of those.
 func (c *copies) takeForWaiting(src state.Source, l *Level, found func(at int64)) error {
 	first, end := l.bounds(src)
-	for at := max(first, l.First()); at < end && c.left > 0; at++ {
-		if !l.Waits(at) {
-			continue
-		}
-		r, err := l.record(src, at)
-		if err != nil {
-			return err
-		}
-		if r != nil && c.take(identityOf(r), r.PhysicalOffset) {
-			found(at)
+	for _, run := range append(slices.Clone(l.Except), [2]int64{l.Next, end}) {
+		for at := range l.offsets(src, max(first, run[0]), min(end, run[1])) {
+			r, err := l.record(src, at)
+			if err != nil || c.left == 0 || r != nil && r.PhysicalOffset > c.last {
+				return err
+			}
+			if r != nil && c.take(identityOf(r), r.PhysicalOffset) {
+				found(at)
+			}
 		}
 	}
 	return nil
@@ -131,29 +134,54 @@ func (c *copies) takeForFinished(src state.Source, l *Level) error {
 	return nil
 }
 
+// maxCopies limits the memory of [CatchUp] to about 10 MiB.
+const maxCopies = 1 << 17
+
 // CatchUp finishes the waiting messages whose copies lie between two physical offsets. It reports whether there were any.
 // In doubt a twin keeps waiting.
 func CatchUp(src state.Source, walk state.Walk, from, to int64, tables *progress.Tables) (changed bool, _ error) {
-	byLevel := map[int]*copies{}
-	if err := walk(from, to, func(r *commitlog.Record) { collect(byLevel, r) }); err != nil {
+	byLevel, collected := map[int]*copies{}, 0
+	before := map[int]progress.Delay{}
+	var failure error
+	match := func() {
+		for number, c := range byLevel {
+			if _, seen := before[number]; !seen {
+				before[number] = tables.Delay(number)
+			}
+			found, err := c.finishWaiting(src, before[number], tables)
+			changed, failure = changed || found, cmp.Or(failure, err)
+		}
+		clear(byLevel)
+	}
+	err := walk(from, to, func(r *commitlog.Record) {
+		if failure != nil || !collect(byLevel, r) {
+			return
+		}
+		collected++
+		if collected%maxCopies == 0 {
+			match()
+		}
+	})
+	if err != nil {
+		return changed, err
+	}
+	match()
+	return changed, failure
+}
+
+// finishWaiting finishes the messages that have copies, and reports whether there were any. before is the progress of the level at
+// the start of the walk.
+func (c *copies) finishWaiting(src state.Source, before progress.Delay, tables *progress.Tables) (found bool, err error) {
+	if err := c.takeForFinished(src, new(LevelOf(src, before))); err != nil {
 		return false, err
 	}
-	for number, c := range byLevel {
-		l, found := LevelOf(src, tables.Delay(number)), false
-		if err := c.takeForFinished(src, &l); err != nil {
-			return changed, err
-		}
-		first, _ := l.bounds(src)
-		if len(l.Except) == 0 {
-			l.Next = max(l.Next, first)
-		}
-		if err := c.takeForWaiting(src, &l, func(at int64) { l.finish(at); found = true }); err != nil {
-			return changed, err
-		}
-		if found {
-			tables.SetDelay(l.Progress(src))
-			changed = true
-		}
+	l := LevelOf(src, tables.Delay(before.Level))
+	if first, _ := l.bounds(src); len(l.Except) == 0 {
+		l.Next = max(l.Next, first)
 	}
-	return changed, nil
+	err = c.takeForWaiting(src, &l, func(at int64) { l.finish(at); found = true })
+	if found {
+		tables.SetDelay(l.Progress(src))
+	}
+	return found, err
 }

@@ -1,10 +1,12 @@
 // Package delays knows which delayed messages are finished.
 //
 // The saved progress of a level says that, but it is not stored together with the deliveries. After a crash it lags behind
-// the log, and after a cut it is ahead. The delivered copies then decide: see [CatchUp] and [Undo].
+// the log, and after a cut it is ahead. The delivered copies then decide: see [CatchUp] and [Undo]. The file may also be lost or
+// wrong: see [Review].
 package delays
 
 import (
+	"iter"
 	"slices"
 	"sort"
 
@@ -97,6 +99,15 @@ func (l *Level) reopen(at int64) {
 	l.EndAt(l.Next)
 }
 
+// appendWaiting adds a message to the exceptions, after all others.
+func (l *Level) appendWaiting(at int64) {
+	if n := len(l.Except); n > 0 && l.Except[n-1][1] == at {
+		l.Except[n-1][1]++
+	} else {
+		l.Except = append(l.Except, [2]int64{at, at + 1})
+	}
+}
+
 // EndAt makes all messages from a queue offset on wait.
 func (l *Level) EndAt(end int64) {
 	l.Next = min(l.Next, end)
@@ -107,6 +118,10 @@ func (l *Level) EndAt(end int64) {
 
 func (l *Level) bounds(src state.Source) (first, end int64) {
 	return src.Bounds(names.ScheduleTopic, int32(l.Number-1))
+}
+
+func (l *Level) offsets(src state.Source, from, to int64) iter.Seq[int64] {
+	return state.Offsets(src, names.ScheduleTopic, int32(l.Number-1), from, to)
 }
 
 // record returns nil for a message that is deleted or damaged.

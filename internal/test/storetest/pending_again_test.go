@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -173,7 +174,7 @@ func TestAKillRepeatsNoDelayedMessage(t *testing.T) {
 				require.Equal(w, map[int32]int64{1: 2}, (*assembly.Store)(w.Store).DelayOffsets())
 				w.stop()
 				var saved config.DelayOffsets
-				_, err := w.inspect().ApplyDeliveries(w.Context(), &saved)
+				_, err := timers.ApplyDeliveries(w.Context(), w.inspect(), &saved)
 				require.NoError(w, err)
 				at, _ := saved.Table.Get(1)
 				require.EqualValues(w, 2, at)

@@ -49,8 +49,10 @@ const (
 	DeletedTopic  = "deleted topic"             // RocketMQ has deleted the topic, so its records get no units; refused: it cannot come back
 	OtherEngine   = "transactions not served"   // open transactions of the engine that the store does not use
 
-	OffsetPastEnd   = "offset past the end" // a group had read further than its queue reaches; the queue or the group was moved
-	UnfinishedBatch = "unfinished batch"    // the log ended inside an atomic batch, which was cut
-	TakenBack       = "taken back"          // a trim, a deletion of a topic or a value went with a record that was cut or skipped
-	Gone            = "not owed again"      // a cut took back the end of some work, and the earlier state of that work is gone
+	OffsetPastEnd   = "offset past the end"    // a group had read further than its queue reaches; the queue or the group was moved
+	DelayProgress   = "delay progress wrong"   // the log contradicts the saved progress of a delay level, which was corrected
+	DelayUnknown    = "delay progress unknown" // the same, but damage hides whether some messages were delivered
+	UnfinishedBatch = "unfinished batch"       // the log ended inside an atomic batch, which was cut
+	TakenBack       = "taken back"             // a trim, a deletion of a topic or a value went with a record that was cut or skipped
+	Gone            = "not owed again"         // a cut took back the end of some work, and the earlier state of that work is gone
 )

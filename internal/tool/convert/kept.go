@@ -60,7 +60,7 @@ func (c *conversion) planKept(ctx context.Context) (err error) {
 	}
 	var delays config.DelayOffsets
 	_, _ = config.Load(c.source.Mapped(), &delays) // writeSettings reports errors
-	c.wasDelivered, err = c.source.ApplyDeliveries(ctx, &delays)
+	c.wasDelivered, err = timers.ApplyDeliveries(ctx, c.source, &delays)
 	return err
 }
 

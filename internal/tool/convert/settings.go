@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/timers"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
@@ -48,7 +49,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 	marker := &ownfile.Marker{
 		Dialect: c.rules.Name, Since55: c.rules.IndexesTags, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
 		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: cmp.Or(c.opts.DelayLevels, c.marker.DelayLevels), Clean: &c.clean,
-		FormatVersion: c.marker.FormatVersion, HasCatalog: c.marker.HasCatalog, KeepUnconsumed: c.marker.KeepUnconsumed, RefuseWhenFull: c.marker.RefuseWhenFull,
+		Delays: c.marker.Delays, FormatVersion: c.marker.FormatVersion, HasCatalog: c.marker.HasCatalog, KeepUnconsumed: c.marker.KeepUnconsumed, RefuseWhenFull: c.marker.RefuseWhenFull,
 		RecordCRC: c.marker.RecordCRC, NoKeptFiles: c.marker.NoKeptFiles, HasTopicRules: c.marker.HasTopicRules,
 		TransactionEngine: c.marker.TransactionEngine, StateSegmentSize: c.marker.StateSegmentSize, RedoSegmentSize: c.marker.RedoSegmentSize,
 		CompactionLogSize: c.marker.CompactionLogSize, CompactionQueueSize: c.marker.CompactionQueueSize,
@@ -129,22 +130,20 @@ func (c *conversion) adaptTopics(context.Context) error {
 	return config.Save(c.target, &plain)
 }
 
-// addDeliveries adds the deliveries of delayed messages that a crash has kept out of the saved progress. It also makes the first
+// addDeliveries makes the saved progress of the delay levels agree with the log. It also makes the first
 // opening look for commits without op messages, and for the deliveries that the progress names by a physical offset.
 func (c *conversion) addDeliveries(ctx context.Context) error {
 	var delays config.DelayOffsets
-	if !c.load(&delays) {
-		return nil
-	}
+	loaded := c.load(&delays)
 	before := maps.Collect(delays.Table.All())
-	if _, err := c.source.ApplyDeliveries(ctx, &delays); err != nil {
+	if _, err := timers.ApplyDeliveries(ctx, c.source, &delays); err != nil {
 		c.lostf("the last deliveries of delayed messages, which may arrive a second time: %v", err)
 	}
 	unsettled := progress.Opening{Stop: c.marker.Clean}.Unsettled(0, 1) != progress.All
 	if !c.source.Clean() || unsettled || delays.Delivered.Len() > 0 {
 		c.clean.Settled = new(int64(0))
 	}
-	if maps.Equal(before, maps.Collect(delays.Table.All())) {
+	if loaded && maps.Equal(before, maps.Collect(delays.Table.All())) {
 		return nil
 	}
 	return config.Save(c.target, &delays)

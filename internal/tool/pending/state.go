@@ -46,7 +46,7 @@ func (l *lister) readState(ctx context.Context) (err error) {
 	l.deleted = func(r *commitlog.Record) bool { return deleted(ctx, r) }
 	var delays config.DelayOffsets
 	loadTable(l.dir, &delays, l.report)
-	if l.delayFinished, err = l.dir.ApplyDeliveries(ctx, &delays); err != nil {
+	if l.delayFinished, err = timers.ApplyDeliveries(ctx, l.dir, &delays); err != nil {
 		return err
 	}
 	if err := l.dir.ApplyBatchOffsets(ctx, &l.Offsets); err != nil {

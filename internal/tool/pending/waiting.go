@@ -77,7 +77,7 @@ func (w *Waiting) load(ctx context.Context, kind string, from int64) (finished f
 	case Delay:
 		var delays config.DelayOffsets
 		loadTable(w.dir, &delays, finding.Ignore)
-		finished, err = w.dir.ApplyDeliveries(ctx, &delays)
+		finished, err = timers.ApplyDeliveries(ctx, w.dir, &delays)
 	default:
 		var waiting map[int64]*transactions.History
 		waiting, err = unfinishedTransactions(ctx, w.dir, finding.Ignore)

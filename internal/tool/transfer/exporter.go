@@ -98,7 +98,7 @@ func (x *Exporter) readDelays(ctx context.Context) {
 	x.hasReadDelays = true
 	var saved config.DelayOffsets
 	_, _ = config.Load(mappedfile.IOFS(x.dir.FS), &saved) // without it, import finds the delivered copies
-	x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
+	x.delays.has, x.delays.err = timers.ApplyDeliveries(ctx, x.dir, &saved)
 	if deriver, release, err := x.dir.Deriver("", finding.Ignore); err == nil { // else import assumes the default levels
 		x.levels = deriver.Levels
 		release()

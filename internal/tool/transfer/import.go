@@ -92,7 +92,15 @@ func (f *finisher) saveDelays(fsys mappedfile.FS) error {
 	for _, id := range slices.Sorted(maps.Keys(f.done.deliveredTo)) {
 		delays.Table.Set(id+1, f.done.deliveredTo[id])
 	}
-	return config.Save(fsys, delays)
+	if err := config.Save(fsys, delays); err != nil {
+		return err
+	}
+	marker, err := ownfile.LoadMarker(fsys)
+	if err != nil {
+		return err
+	}
+	marker.Delays = maps.Collect(delays.Table.All()) // the input may lack the delivered copies
+	return ownfile.SaveMarker(fsys, marker)
 }
 
 // askForReview makes the first opening look for commits without op messages, which a crash of the source may have left.

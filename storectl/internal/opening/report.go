@@ -51,7 +51,8 @@ type WarningRow struct {
 func LostUnasked(lost []LostRow, warnings []WarningRow) bool {
 	missing := len(lost) > 0 || slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Missing && w.File == derive.CommitLogDir })
 	asked := slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Cut || w.Kind == kinds.Skipped })
-	return missing && !asked || slices.ContainsFunc(warnings, isOfLostKeptFile)
+	unknown := slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.DelayUnknown })
+	return missing && !asked || unknown || slices.ContainsFunc(warnings, isOfLostKeptFile)
 }
 
 func isOfLostKeptFile(w WarningRow) bool { return w.Kind == kinds.Missing && layout.IsKept(w.File) }
