@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"sort"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 )
@@ -38,4 +39,21 @@ func Offsets(src Source, topic string, id int32, from, to int64) iter.Seq[int64]
 			at = SkipGap(src, topic, id, at+1)
 		}
 	}
+}
+
+// HasAfter reports whether a queue has a matching record after a physical offset. It reads only those that were stored from a time
+// in ms on, so a clock that went back can hide one.
+func HasAfter(src Source, topic string, id int32, physical, time int64, match func(*commitlog.Record) bool) (bool, error) {
+	first, end := src.Bounds(topic, id)
+	skipped := sort.Search(int(end-first), func(i int) bool {
+		r, _ := src.Record(topic, id, first+int64(i)) // an unreadable record only makes the search begin earlier
+		return r == nil || r.PhysicalOffset > physical && r.StoreTimestamp >= time
+	})
+	for at := range Offsets(src, topic, id, first+int64(skipped), end) {
+		r, err := Intact(src, topic, id, at)
+		if err != nil || r != nil && r.PhysicalOffset > physical && match(r) {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }

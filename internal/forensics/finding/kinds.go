@@ -100,6 +100,8 @@ const (
 	StrayTimer Kind = "timer unit without its record"
 	// WrongTimer: the timer files and the commit log disagree about which timers wait, or until when.
 	WrongTimer Kind = "timer files contradict the log"
+	// TimersBehind: our store was killed before it had written its last deliveries to the timer files.
+	TimersBehind Kind = "timer files behind the log"
 	// NoTimerProgress: config/timercheck is missing or damaged.
 	NoTimerProgress Kind = "timer progress lost"
 	// BadTimerNote: a done list, the record that ends timers, cannot be decoded.

@@ -30,8 +30,9 @@ type checker struct {
 	files   []timerlog.File
 	wheel   timerlog.Wheel // the newest
 
-	slots  map[int64]timerlog.Slot // by number, as the timer log implies them
-	linked map[int64]uint64        // one bit for the queue offset of each timer that has a unit
+	slots   map[int64]timerlog.Slot // by number, as the timer log implies them
+	linked  map[int64]uint64        // one bit for the queue offset of each timer that has a unit
+	repeats repeats
 }
 
 // Check checks the timers' files. Waiting timers are no fault.
@@ -47,10 +48,11 @@ func Check(ctx context.Context, d *read.Dir, report func(finding.Finding)) error
 			})
 		}
 		c := &checker{state: t, deliver: report, clean: d.Clean(), slots: map[int64]timerlog.Slot{}, linked: map[int64]uint64{}}
+		c.repeats.byKey = map[uint64]int64{}
 		c.checkCheckpoint()
 		writtenByUs := t.checkpoint.Own || t.checkpoint.Carried
 		if writtenByUs && t.checkpoint.LogEnd == 0 && !d.Exists(timerlog.WheelFile) {
-			return nil // the checkpoint sends RocketMQ to the queue
+			return c.checkRepeats(ctx) // the checkpoint sends RocketMQ to the queue
 		}
 		err := c.checkFiles(ctx)
 		if !c.replaced() {
@@ -109,8 +111,10 @@ func (c *checker) checkCheckpoint() {
 		c.report(finding.WrongTimer, c.ifClean(finding.Warning), file, 16, "the queue offset is %d, but the timer queue ends at %d", c.checkpoint.QueueOffset, end)
 	}
 	if c.progress.Inferred && c.checkpoint.QueueOffset > 0 && !c.inRocksDB {
-		c.report(finding.WrongTimer, c.ifClean(finding.Warning), file, 0, "the read time is %s, but the log shows no delivery of a timer that is due at %s",
-			finding.Time(c.checkpoint.ReadTime), finding.Time(c.index.Earliest()))
+		c.report(finding.WrongTimer, severityOf(c.dir, false), file, 0,
+			"the read time is %s, but the log shows no delivery of a timer that is due at %s; RocketMQ would skip %s",
+			finding.Time(c.checkpoint.ReadTime), finding.Time(c.index.Earliest()),
+			finding.Count(c.index.CountDespite(timerindex.ProgressOf(c.checkpoint)), "timer", "timers"))
 	}
 }
 
@@ -139,7 +143,7 @@ func (c *checker) checkFiles(ctx context.Context) (err error) {
 		c.report(finding.BadTimerFile, finding.Error, file, offset, "the timer log ends at position %d, but %s says %d", end, timerlog.CheckpointFile, c.checkpoint.LogEnd)
 		return nil
 	}
-	return errors.Join(c.checkWheel(), c.checkWaiting(ctx)) // two independent checks
+	return errors.Join(c.checkWheel(), c.checkWaiting(ctx), c.checkRepeats(ctx)) // independent checks
 }
 
 // unflushed reports whether a running or killed RocketMQ may not have finished writing a position of the timer log.
@@ -212,17 +216,17 @@ func (c *checker) checkUnit(at int64, u timerlog.Unit) error {
 		report(finding.StrayTimer, c.ifClean(c.severityAt(tick)), "the unit points to %d, where the log has no timer of %d bytes", u.PhysicalOffset, u.Size)
 		return nil
 	}
+	c.repeats.afterUnits = r.QueueOffset + 1
 	if c.severityAt(tick) != finding.Error || c.checkpointErr != nil {
 		return nil
 	}
 	c.linked[r.QueueOffset>>6] |= 1 << (r.QueueOffset & 63)
+	c.repeats.add(&t, !c.index.Waits(r.QueueOffset))
 	switch early := tick < t.Out/c.shape.Precision; {
 	case u.SlotTime() > t.Due, early && u.Magic&timerlog.MagicRoll == 0:
 		report(finding.WrongTimer, c.ifClean(finding.Error), "the unit's time is %s, but the record at %d is due at %s", finding.Time(u.SlotTime()), u.PhysicalOffset, finding.Time(t.Due))
 	case t.Recall != (u.Magic&timerlog.MagicDelete != 0):
 		report(finding.WrongTimer, c.ifClean(finding.Error), "the unit's magic %d and the record at %d disagree on whether it is a recall", u.Magic, u.PhysicalOffset)
-	case c.clean && c.checkpoint.Own && !c.index.Waits(r.QueueOffset):
-		report(finding.WrongTimer, finding.Warning, "the timer at %d is finished, but RocketMQ would deliver it", u.PhysicalOffset)
 	}
 	return nil
 }
@@ -272,6 +276,9 @@ func (c *checker) checkSlot(number int64, s timerlog.Slot) {
 	}
 }
 
+// isLinked reports whether a slot that RocketMQ has yet to deliver has a unit for a timer.
+func (c *checker) isLinked(at int64) bool { return c.linked[at>>6]>>(at&63)&1 != 0 }
+
 // checkWaiting reports the waiting timers that RocketMQ would find neither in the wheel nor in the queue.
 func (c *checker) checkWaiting(ctx context.Context) error {
 	if c.inRocksDB {
@@ -279,7 +286,7 @@ func (c *checker) checkWaiting(ctx context.Context) error {
 	}
 	var n, first int64
 	for at := range c.index.Waiting(timerindex.Any).Within(0, min(c.checkpoint.QueueOffset, c.checkpoint.MasterQueueOffset)) {
-		if c.linked[at>>6]>>(at&63)&1 != 0 {
+		if c.isLinked(at) {
 			continue
 		}
 		r, err := rules.Intact(c, names.TimerTopic, 0, at)

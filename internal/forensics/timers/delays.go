@@ -138,7 +138,9 @@ func newReview(ctx context.Context, d *read.Dir, src *read.Source) (*delays.Revi
 	marks := sync.OnceValues(func() (*pops.State, error) {
 		own := d.Source() // a read of src would end the life of the record in question
 		defer own.Close()
-		return pops.ReadMarks(ctx, &jobSource{ctx: ctx, dir: d, own: own, messages: own})
+		jobs := (&state{Source: own, dir: d}).jobSource(ctx)
+		jobs.removals, _ = removals() // the caller has seen its error
+		return pops.ReadMarks(ctx, jobs)
 	})
 	v.Unwanted = func(r *commitlog.Record) (bool, error) {
 		catalog, err := removals()

@@ -75,6 +75,7 @@ func withState(ctx context.Context, d *read.Dir, locate func(*read.Source) error
 func (t *state) adopt(ctx context.Context) (err error) {
 	t.progress, err = t.index.TakeOverAndInfer(t, timerindex.Takeover{
 		Progress: t.progress.Progress, Lacking: t.inRocksDB || timerindex.LacksProgress(t.checkpoint, t), Now: time.Now().UnixMilli(),
+		Lost: timerindex.LostCheckpoint(t.checkpoint, t.dir.Mapped()),
 		LastStoreTime: func() (int64, error) {
 			last, err := t.Log.At(t.dir.LastGoodRecord(ctx))
 			if last == nil {

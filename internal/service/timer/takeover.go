@@ -16,6 +16,7 @@ import (
 type takeover struct {
 	foreign timerindex.Progress // of a checkpoint that RocketMQ wrote
 	unknown bool                // neither a checkpoint nor a done list tells all the progress
+	lost    bool                // see timerindex.LostCheckpoint
 	adopted bool                // the index reflects those deliveries
 }
 
@@ -23,7 +24,7 @@ type takeover struct {
 func (s *Service) readForeign() error {
 	c, err := timerlog.ReadCheckpoint(s.opts.FS)
 	if errors.Is(err, mappedfile.ErrCorrupt) {
-		s.opts.Logger.Warn("the timers' checkpoint is damaged; timed messages that RocketMQ has delivered may arrive again", "err", err)
+		s.opts.Logger.Warn("the timers' checkpoint is damaged; the log decides which timers were delivered", "err", err)
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -34,6 +35,7 @@ func (s *Service) readForeign() error {
 	if p := timerindex.ProgressOf(c); err == nil && !c.Own && p != s.foreign {
 		s.foreign, s.adopted = p, false
 	}
+	s.lost = timerindex.LostCheckpoint(c, s.opts.FS)
 	s.unknown = s.foreign.Enqueued == 0 && timerindex.LacksProgress(c, s.source)
 	return nil
 }
@@ -54,13 +56,16 @@ func (s *Service) adopt(ctx context.Context, upTo int64) error {
 	_, end := s.store.Reader().Bounds()
 	next, _ := s.index.Position()
 	s.adopted = next >= s.foreign.Enqueued || upTo >= end
+	if n := s.index.CountDespite(s.foreign); n > 0 && !t.Copy {
+		s.opts.Logger.Warn("the timers' checkpoint is ahead of the log; the timers without a delivery still wait", "file", timerlog.CheckpointFile, "timers", n)
+	}
 	return nil
 }
 
 // evidence returns what shows RocketMQ's deliveries up to a physical offset.
 func (s *Service) evidence(ctx context.Context, upTo int64) timerindex.Takeover {
 	return timerindex.Takeover{
-		Progress: s.foreign, Lacking: s.unknown, Copy: s.opts.Copies(), Now: s.store.Now(),
+		Progress: s.foreign, Lacking: s.unknown, Lost: s.lost, Copy: s.opts.Copies(), Now: s.store.Now(),
 		LastStoreTime: func() (int64, error) { return s.opts.LastStoreTime, nil },
 		Search:        func(from int64, yield func(*commitlog.Record) bool) error { return s.search(ctx, from, upTo, yield) },
 	}

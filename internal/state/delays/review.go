@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -188,22 +187,12 @@ func (v *Review) fateOf(ctx context.Context, l *Level, at int64) (fate, error) {
 		return dropped, err
 	}
 	topic, id, _ := derive.RealQueue(message.Properties(r.Properties))
-	isCopy, physical, due := IsCopyOf(r), r.PhysicalOffset, v.TagsCode(int32(l.Number-1), at)
-	first, end := v.Source.Bounds(topic, id)
-	first += int64(sort.Search(int(end-first), func(i int) bool {
-		r, _ := v.Source.Record(topic, id, first+int64(i)) // an unreadable record only makes the search begin earlier
-		return r == nil || r.PhysicalOffset > physical && r.StoreTimestamp >= due-clockSlack
-	}))
-	for at := range state.Offsets(v.Source, topic, id, first, end) {
-		r, err := state.Intact(v.Source, topic, id, at)
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return undelivered, err
-		}
-		if r != nil && r.PhysicalOffset > physical && isCopy(r) {
-			return delivered, nil
-		}
+	due := v.TagsCode(int32(l.Number-1), at)
+	found, err := state.HasAfter(v.Source, topic, id, r.PhysicalOffset, due-clockSlack, IsCopyOf(r))
+	if found {
+		return delivered, nil
 	}
-	return undelivered, nil
+	return undelivered, errors.Join(err, ctx.Err())
 }
 
 // drops reports whether delivery finishes a waiting record without a copy.

@@ -149,6 +149,16 @@ func (x *Index) WaitsDespite(p Progress) bool {
 	return false
 }
 
+// CountDespite returns how many timers [Index.Adopt] would end.
+func (x *Index) CountDespite(p Progress) (n int64) {
+	for at := range x.dueWithin(1, p.ReadTime) {
+		if at < p.Enqueued {
+			n++
+		}
+	}
+	return n
+}
+
 // timerAt reads the timer at a queue offset. It returns false if the record is gone, damaged or no timer.
 func timerAt(src state.Source, at int64) (t Timer, ok bool, err error) {
 	r, err := state.Intact(src, names.TimerTopic, 0, at)

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/timerlog"
@@ -35,10 +36,17 @@ func LacksProgress(c timerlog.Checkpoint, src state.Source) bool {
 	return !c.Own && c.QueueOffset <= 0 && doneLists == 0
 }
 
+// LostCheckpoint reports whether a checkpoint has existed, and is now missing or damaged. RocketMQ may have been its last writer.
+func LostCheckpoint(c timerlog.Checkpoint, fsys mappedfile.FS) bool {
+	hasWheel, _ := safefile.Exists(fsys, timerlog.WheelFile) // a reader of the wheel reports the failure
+	return hasWheel && c == timerlog.Checkpoint{}
+}
+
 // Takeover is the evidence of the deliveries that RocketMQ has made in a store.
 type Takeover struct {
 	Progress
 	Lacking bool  // see [LacksProgress]
+	Lost    bool  // see [LostCheckpoint]
 	Copy    bool  // the store copies a log, so the progress may be ahead of its records
 	Now     int64 // ms
 	// LastStoreTime returns the store time of the log's last record, in ms. It is called only if needed.
@@ -51,7 +59,7 @@ type Takeover struct {
 // explains everything, it searches the log for delivered copies; unsure reports that it could not.
 func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure bool, err error) {
 	lacking := t.Lacking && x.Earliest() != Never
-	mayLag := t.Enqueued > 0 && t.Search != nil && x.Earliest() != Never
+	mayLag := (t.Enqueued > 0 || t.Lost) && t.Search != nil && x.Earliest() != Never
 	if !lacking && !mayLag && !x.WaitsDespite(t.Progress) {
 		return Progress{}, false, nil
 	}
@@ -64,6 +72,9 @@ func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure
 	adopted = t.Progress
 	if !t.Copy {
 		adopted.ReadTime = min(adopted.ReadTime, OutOf(last+1))
+		if adopted.ReadTime, err = x.confirmedTime(src, t, adopted); err != nil {
+			return Progress{}, true, err
+		}
 	}
 	if !x.Adopt(adopted) {
 		adopted = Progress{}
@@ -80,6 +91,41 @@ func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure
 		return adopted, false, x.search(src, t, storedBefore(src, OutOf(x.Earliest())-second))
 	}
 	return adopted, false, nil
+}
+
+// confirmedTime returns the read time of a progress, as far as the log confirms it. RocketMQ delivers slot by slot, so a copy from
+// the slot of the last timer that it would end confirms all of it. Otherwise the log's last delivered slot is the limit.
+func (x *Index) confirmedTime(src state.Source, t Takeover, p Progress) (readTime int64, _ error) {
+	last, lastDue := int64(-1), int64(0)
+	for at, e := range x.dueWithin(1, p.ReadTime) {
+		if at < p.Enqueued && e.due() >= lastDue {
+			last, lastDue = at, e.due()
+		}
+	}
+	if last < 0 {
+		return p.ReadTime, nil
+	}
+	r, err := state.Intact(src, names.TimerTopic, 0, last)
+	if r == nil {
+		return p.ReadTime, err
+	}
+	timer, _ := Parse(r)
+	slot, physical := OutOf(lastDue), r.PhysicalOffset
+	confirms := func(r *commitlog.Record) bool {
+		delivered, ok := Delivered(r)
+		if ok {
+			readTime = max(readTime, OutOf(delivered.Due))
+		}
+		return readTime >= slot
+	}
+	confirmed, err := state.HasAfter(src, string(timer.Topic), timer.QueueID, physical, slot-second, confirms)
+	if !confirmed && err == nil && t.Search != nil {
+		err = t.Search(0, func(r *commitlog.Record) bool { return !confirms(r) })
+	}
+	if readTime >= slot {
+		return p.ReadTime, err
+	}
+	return readTime, err
 }
 
 // search ends the timers whose delivered copies follow them in the log, at or after a physical offset.

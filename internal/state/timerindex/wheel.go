@@ -58,13 +58,31 @@ func (x *Index) TakeOverAndInfer(src state.Source, t Takeover) (Reached, error) 
 func (x *Index) WriteWheel(ctx context.Context, src state.Source, to mappedfile.FS, old timerlog.Checkpoint, p Progress, now int64) error {
 	wheel := x.State(ctx, src, now)
 	if p.Enqueued > 0 {
-		wheel = carry(wheel, p)
+		wheel = carry(wheel, x.pastFinished(p))
 	}
 	old.Carried = !old.Own
 	if err := timerlog.WriteCheckpoint(to, old); err != nil { // Write keeps what it finds there
 		return err
 	}
 	return timerlog.Write(to, wheel)
+}
+
+// pastFinished moves a progress that lags to the end of the queue. RocketMQ would otherwise read finished timers again.
+func (x *Index) pastFinished(p Progress) Progress {
+	next := p.Enqueued
+	for at := range x.Waiting(Any).Within(next, x.nextTimer) {
+		if at == next {
+			next++
+		}
+	}
+	if next >= x.nextTimer {
+		return p
+	}
+	p.Enqueued = x.nextTimer
+	if x.WaitsDespite(p) {
+		p.ReadTime = OutOf(x.Earliest())
+	}
+	return p
 }
 
 // carry returns the state as of RocketMQ's progress, so that the new checkpoint ends the same timers as the old one.

@@ -49,6 +49,8 @@
 //
 // One in 37 has Retention.Topic: jobs are dropped once finished, and a topic stays for ever, within a limit: -sim.from=7 -sim.stride=37.
 //
+// Every sixth seed loses or falsifies the progress of the delay levels before some openings: -sim.from=4 -sim.stride=6.
+//
 // One seed in 17 also puts its messages into light queues: -sim.from=4 -sim.stride=17.
 //
 // One in 19 has a continuous backup: -sim.from=5 -sim.stride=19. Requests fail, and the process dies during them. A restored

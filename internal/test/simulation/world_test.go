@@ -46,6 +46,7 @@ type world struct {
 
 	usesKeys      bool // the history has keyedTopic
 	usesLight     bool
+	harmsDelays   bool
 	forbidsKept   bool
 	rulesTopics   bool // see rulesTopics
 	isUniform     bool
@@ -87,7 +88,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed) && !isUniform(seed)}
 	w.stopping = w.ctx
 	w.backPressure, w.forbidsKept, w.isUniform = seed%4 != 0, forbidsKept(seed), isUniform(seed)
-	w.rulesTopics = rulesTopics(seed)
+	w.rulesTopics, w.harmsDelays = rulesTopics(seed), harmsDelays(seed)
 	if seed%3 == 1 {
 		ended, cancel := context.WithCancel(w.ctx)
 		cancel()
@@ -298,6 +299,7 @@ func (w *world) revive() {
 
 // open opens the store with new options. Faults may make that fail, but nothing that a crash leaves does.
 func (w *world) open() {
+	w.harmDelayFile()
 	for {
 		w.life = &life{opts: w.drawOptions()}
 		for _, b := range slices.Concat(w.model.batches, w.model.pending) {
