@@ -172,11 +172,13 @@ func CatchUp(src state.Source, walk state.Walk, from, to int64, tables *progress
 // finishWaiting finishes the messages that have copies, and reports whether there were any. before is the progress of the level at
 // the start of the walk.
 func (c *copies) finishWaiting(src state.Source, before progress.Delay, tables *progress.Tables) (found bool, err error) {
-	if err := c.takeForFinished(src, new(LevelOf(src, before))); err != nil {
+	old := LevelOf(src, before)
+	if err := c.takeForFinished(src, &old); err != nil {
 		return false, err
 	}
 	l := LevelOf(src, tables.Delay(before.Level))
-	if first, _ := l.bounds(src); len(l.Except) == 0 {
+	first, _ := l.bounds(src)
+	if len(l.Except) == 0 {
 		l.Next = max(l.Next, first)
 	}
 	err = c.takeForWaiting(src, &l, func(at int64) { l.finish(at); found = true })
