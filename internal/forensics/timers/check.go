@@ -111,7 +111,7 @@ func (c *checker) checkCheckpoint() {
 		c.report(finding.WrongTimer, c.ifClean(finding.Warning), file, 16, "the queue offset is %d, but the timer queue ends at %d", c.checkpoint.QueueOffset, end)
 	}
 	if c.progress.Inferred && c.checkpoint.QueueOffset > 0 && !c.inRocksDB {
-		c.report(finding.WrongTimer, severityOf(c.dir, false), file, 0,
+		c.report(finding.WrongTimer, c.dir.RestartSeverity(), file, 0,
 			"the read time is %s, but the log shows no delivery of a timer that is due at %s; RocketMQ would skip %s",
 			finding.Time(c.checkpoint.ReadTime), finding.Time(c.index.Earliest()),
 			finding.Count(c.index.CountDespite(timerindex.ProgressOf(c.checkpoint)), "timer", "timers"))

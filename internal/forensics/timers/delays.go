@@ -54,7 +54,7 @@ func CheckDelays(ctx context.Context, d *read.Dir, saved *config.DelayOffsets, r
 		}
 		if text := wrong.String(); text != "" {
 			report(l.Number, finding.Finding{
-				Kind: finding.WrongDelay, Severity: severityOf(d, wrong.Skipped > 0 || wrong.Unsure()), File: saved.File(),
+				Kind: finding.WrongDelay, Severity: d.RestartSeverity(), File: saved.File(),
 				Expected: finding.Decimal(l.First()), Found: finding.Decimal(offset),
 				Text: fmt.Sprintf("RocketMQ would continue delay level %d at %d; %s", l.Number, offset, text),
 			})
@@ -65,23 +65,13 @@ func CheckDelays(ctx context.Context, d *read.Dir, saved *config.DelayOffsets, r
 		}
 		if ahead.Repeated > 0 {
 			report(l.Number, finding.Finding{
-				Kind: finding.DelayOvertaken, Severity: severityOf(d, false), File: saved.File(),
+				Kind: finding.DelayOvertaken, Severity: d.RestartSeverity(), File: saved.File(),
 				Text: fmt.Sprintf("message %d of delay level %d still waits, so RocketMQ would repeat %s", l.First(), l.Number,
 					finding.Count(ahead.Repeated, "later message", "later messages")),
 			})
 		}
 	}
 	return nil
-}
-
-// severityOf returns the severity of a progress that is ahead of the log, or behind it. A running store saves its progress later.
-func severityOf(d *read.Dir, ahead bool) finding.Severity {
-	switch {
-	case d.Clean():
-	case d.Running == nil && !ahead, d.Running != nil && d.Running():
-		return finding.Info
-	}
-	return finding.Warning
 }
 
 // reviewDelays takes the steps of an opening. It returns what the review has corrected, beyond the ordinary lag after a crash.

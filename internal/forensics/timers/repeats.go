@@ -70,7 +70,7 @@ func (c *checker) checkRepeats(ctx context.Context) error {
 	if !c.clean && (c.checkpoint.Own || neverExported) {
 		kind = finding.TimersBehind
 	}
-	c.report(kind, severityOf(c.dir, false), timerlog.CheckpointFile, 0, "RocketMQ would deliver %s once too often",
+	c.report(kind, c.dir.RestartSeverity(), timerlog.CheckpointFile, 0, "RocketMQ would deliver %s once too often",
 		finding.Count(c.repeats.n, "timer", "timers"))
 	return nil
 }

@@ -42,7 +42,7 @@ func setDelayFile(t *testing.T, dir, text string) {
 func faultsOfFile(t *testing.T, dir, file string) string {
 	d, err := read.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	d.Running = func() bool { return false }
+	d.InUse = func() bool { return false }
 	var texts []string
 	for _, f := range valuesOf(t, check.Run(t.Context(), d, check.Options{})) {
 		if f.File == file && f.Severity != finding.Info {

@@ -66,7 +66,7 @@ func open(r *Repair, lock bool) (_ *Repair, err error) {
 	if err != nil {
 		return nil, err
 	}
-	r.dir.Running = func() bool { return false }
+	r.dir.InUse = func() bool { return false }
 	return r, nil
 }
 
