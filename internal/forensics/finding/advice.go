@@ -215,7 +215,7 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	BadCatalogFile:    byHand("the store may refuse to open, and values whose records have expired may be lost", "stop the store and restore the file from a backup, or remove it; then look at the result with the verb values"),
 
 	WrongDelay: by("RocketMQ believes the file, and loses or repeats delayed messages; rocketstore believes the log", remedy.Recover),
-	DelayOvertaken: byHand("RocketMQ delivers the later messages again; rocketstore does not",
+	Overtaken: byHand("RocketMQ would deliver the later messages again, unless rocketstore delivers this one first",
 		"for rocketstore, nothing; before RocketMQ takes the store over, let rocketstore deliver the message that waits"),
 	TimersBehind: by("RocketMQ 5 delivers the last timed messages again; rocketstore does not", remedy.Recover),
 

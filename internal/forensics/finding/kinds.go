@@ -90,8 +90,9 @@ const (
 	GroupDisabled Kind = "group may not consume"
 	// WrongDelay: with the saved progress of a delay level, RocketMQ would skip or repeat messages.
 	WrongDelay Kind = "delay progress contradicts the log"
-	// DelayOvertaken: a level has delivered messages after one that still waits. RocketMQ's single offset cannot say that.
-	DelayOvertaken Kind = "delayed message overtaken"
+	// Overtaken: messages are finished after a delayed one that still waits, or after a timer that is six days overdue.
+	// RocketMQ's files cannot say that, so no repair changes it.
+	Overtaken Kind = "waiting message overtaken"
 	// TimersWaiting: messages wait for their delivery time. This is no fault.
 	TimersWaiting Kind = "timer messages waiting"
 	// BadTimerFile: the timer log or the wheel is damaged or missing.

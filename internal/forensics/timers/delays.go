@@ -65,7 +65,7 @@ func CheckDelays(ctx context.Context, d *read.Dir, saved *config.DelayOffsets, r
 		}
 		if ahead.Repeated > 0 {
 			report(l.Number, finding.Finding{
-				Kind: finding.DelayOvertaken, Severity: d.RestartSeverity(), File: saved.File(),
+				Kind: finding.Overtaken, Severity: finding.Info, File: saved.File(),
 				Text: fmt.Sprintf("message %d of delay level %d still waits, so RocketMQ would repeat %s", l.First(), l.Number,
 					finding.Count(ahead.Repeated, "later message", "later messages")),
 			})

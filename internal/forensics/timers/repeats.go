@@ -3,6 +3,7 @@ package timers
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -64,13 +65,25 @@ func (c *checker) checkRepeats(ctx context.Context) error {
 	if c.repeats.n == 0 {
 		return nil
 	}
-	kind := finding.WrongTimer
+	kind, severity := finding.WrongTimer, c.dir.RestartSeverity()
 	_, doneLists := c.Bounds(names.TimerDoneTopic, 0)
 	neverExported := doneLists > 0 && c.checkpointErr != nil && !c.dir.Exists(timerlog.WheelFile)
 	if !c.clean && (c.checkpoint.Own || neverExported) {
 		kind = finding.TimersBehind
+	} else if c.checkpoint.Own && c.isLongOverdue(from) {
+		kind, severity = finding.Overtaken, finding.Info
 	}
-	c.report(kind, c.dir.RestartSeverity(), timerlog.CheckpointFile, 0, "RocketMQ would deliver %s once too often",
+	c.report(kind, severity, timerlog.CheckpointFile, 0, "RocketMQ would deliver %s once too often",
 		finding.Count(c.repeats.n, "timer", "timers"))
 	return nil
+}
+
+// isLongOverdue reports whether a timer waits, and is too old for the wheel. [timerlog.Write] then sends RocketMQ to the queue on purpose.
+func (c *checker) isLongOverdue(at int64) bool {
+	r, _ := c.Record(names.TimerTopic, 0, at) // the count has reported an error
+	if r == nil || !c.index.Waits(at) {
+		return false
+	}
+	t, _ := timerindex.Parse(r)
+	return time.Since(time.UnixMilli(t.Out)) > 6*24*time.Hour
 }

@@ -124,3 +124,22 @@ func (w *workshop) deliverAsRocketMQ(physical int64) {
 	}
 	w.put(copied)
 }
+
+func TestALongOverdueTimerIsNoFaultOfTheFiles(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		for _, wait := range []time.Duration{time.Hour, time.Second} {
+			timer := &message.Message{Topic: "T"}
+			timer.SetDeliverAt(time.Now().Add(wait))
+			w.put(timer)
+		}
+		require.Len(w, w.arrived(), 1)
+		w.stop()
+		time.Sleep(8 * 24 * time.Hour)
+		w.reopen(holding)
+		w.stop()
+		var found []string
+		require.NoError(w, timers.Check(w.Context(), w.inspect(), func(f finding.Finding) { found = append(found, f.String()) }))
+		require.Contains(w, found, "info: config/timercheck: offset 0: waiting message overtaken: RocketMQ would deliver 1 timer once too often")
+		require.Empty(w, faultsOfFile(w.T, w.dir, timerlog.CheckpointFile))
+	})
+}
