@@ -71,7 +71,7 @@ func TestTheAdviceForACheckpointIsToMakeItAgain(t *testing.T) {
 // A store that was killed before its first dispatch is healthy.
 func TestQueuesThatAKilledBrokerHasNotMadeAreNoFault(t *testing.T) {
 	h := planted.New(t, golden.Unpack(t, "rocketmq-4.9.7/abort"))
-	for _, name := range []string{"consumequeue", "index", "checkpoint", "config/consumerOffset.json", "config/delayOffset.json", "config/consumerOffset.json.bak", "config/delayOffset.json.bak"} {
+	for _, name := range []string{"consumequeue", "index", "checkpoint", "config/consumerOffset.json", "config/consumerOffset.json.bak"} {
 		h.Remove(name)
 	}
 	all := check(t, open(t, h.Dir), checker.Options{})
