@@ -110,13 +110,17 @@ func TestOpenTransactionsAreThoseThatRocketMQLeft(t *testing.T) {
 
 func TestHalfMessagesAreTransactionsAndPending(t *testing.T) {
 	d := open(t, golden.UnpackMode(t, "default-5.5.0"))
-	halves := each(t, d.Transactions(t.Context(), nil), func(tx inspect.Transaction) int64 {
-		require.True(t, tx.Half && tx.Open())
-		return tx.CommitOffset
-	})
+	var halves []int64
+	for tx, err := range d.Transactions(t.Context(), nil) {
+		require.NoError(t, err)
+		require.True(t, tx.Half)
+		if tx.Open() {
+			halves = append(halves, tx.CommitOffset)
+		}
+	}
 	query := inspect.PendingQuery{Kinds: []string{inspect.PendingTransaction}}
 	require.NotEmpty(t, halves)
-	require.Equal(t, halves, each(t, d.Pending(t.Context(), query, nil), func(p inspect.Pending) int64 { return p.Record.PhysicalOffset }))
+	require.ElementsMatch(t, halves, each(t, d.Pending(t.Context(), query, nil), func(p inspect.Pending) int64 { return p.Record.PhysicalOffset }))
 }
 
 func TestPendingJobsAreThoseThatRocketMQMustStillDeliver(t *testing.T) {

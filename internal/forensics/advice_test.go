@@ -75,7 +75,7 @@ func TestQueuesThatAKilledBrokerHasNotMadeAreNoFault(t *testing.T) {
 		h.Remove(name)
 	}
 	all := check(t, open(t, h.Dir), checker.Options{})
-	require.Empty(t, countKinds(all), "%v", all)
+	require.Equal(t, map[finding.Kind]int{finding.WrongRestart: 1}, countKinds(all), "without its progress, RocketMQ repeats a commit: %v", all)
 	h.Remove("abort")
 	require.Positive(t, countKinds(check(t, open(t, h.Dir), checker.Options{}))[finding.MissingQueue])
 }

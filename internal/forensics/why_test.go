@@ -144,7 +144,7 @@ func TestWhyFindsTheCommitOfAHalfMessageWithoutAKey(t *testing.T) {
 	s.log(0, 4096, first, commit.AppendTo(nil))
 	w, err := reasons.Run(t.Context(), openFS(t, s), reasons.Request{Topic: names.HalfTopic}, func(finding.Finding) {})
 	require.NoError(t, err)
-	require.Contains(t, fmt.Sprint(w.Steps), "committed: ")
+	require.Contains(t, fmt.Sprint(w.Steps), "committed at ")
 }
 
 func TestWhyFindsTheRollbackOfALaterCopyWithoutAKey(t *testing.T) {

@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -104,23 +105,26 @@ func (l *lister) findLost(ctx context.Context, log *read.RecordReader) error {
 }
 
 // walk adds the records from a physical offset on. It goes on after a read error if failed returns true.
-func (b *Builder) walk(ctx context.Context, from int64, report func(finding.Finding), failed func(error) bool) (ended error) {
+func (b *Builder) walk(ctx context.Context, from int64, report func(finding.Finding), failed func(error) bool) error {
 	noting := func(f finding.Finding) {
 		if f.To > f.From && f.Severity != finding.Info {
 			b.AddDamage(f.From)
 		}
 		report(f)
 	}
-	b.judge.dir.WalkLog(ctx, read.LogRange{From: from}, noting, func(r *read.LogRecord, err error) bool {
+	var r read.LogRecord // declared here, so that it is allocated once
+	var err error
+	for r, err = range b.judge.dir.Log(ctx, read.LogRange{From: from}, noting) {
 		if err == nil {
-			ended = b.Add(r)
-		} else if ctx.Err() == nil && !failed(err) {
-			ended = finding.ErrStop
+			err = b.Add(&r)
+		} else if ctx.Err() == nil && failed(err) {
+			continue
+		} else {
+			err = cmp.Or(ctx.Err(), finding.ErrStop)
 		}
-		return ended == nil
-	})
-	if ctx.Err() != nil {
-		return ctx.Err()
+		if err != nil {
+			return err
+		}
 	}
-	return ended
+	return ctx.Err()
 }

@@ -141,10 +141,10 @@ func (s *search) followHalf(ctx context.Context, maxScan int64) (from int64, _ e
 		return s.records[0].PhysicalOffset, nil
 	}
 	newest := halves.Of(&copies[len(copies)-1].Record)
-	isEnded, err := s.addOps(ctx, copies, &newest)
+	isEnded, last, err := s.addOps(ctx, copies, &newest)
 	switch {
 	case !isEnded:
-		return newest.PhysicalOffset, err
+		return min(newest.PhysicalOffset, last), err
 	case !slices.ContainsFunc(s.records, func(r read.LogRecord) bool { return halves.IsOutcome(&r.Record) }):
 		return math.MaxInt64, s.addOutcomes(ctx, newest.PhysicalOffset)
 	}
@@ -162,8 +162,10 @@ func (s *search) findOriginal() int64 {
 	return first.PhysicalOffset
 }
 
-// addOps adds the op messages that name one of the copies, up to the one that ends the newest. It reports whether there is one.
-func (s *search) addOps(ctx context.Context, copies []read.LogRecord, newest *halves.Half) (isEnded bool, _ error) {
+// addOps adds the op messages that name one of the copies, up to the one that ends the newest. It reports whether there is one, and
+// up to which physical offset the queue has shown them.
+func (s *search) addOps(ctx context.Context, copies []read.LogRecord, newest *halves.Half) (isEnded bool, last int64, _ error) {
+	last = copies[0].PhysicalOffset
 	namesCopy := func(op *read.LogRecord) (named bool) {
 		for number := range halves.Ended(&op.Record) {
 			isEnded = isEnded || op.PhysicalOffset > newest.PhysicalOffset && (number == newest.Number || number == newest.First)
@@ -173,13 +175,17 @@ func (s *search) addOps(ctx context.Context, copies []read.LogRecord, newest *ha
 	}
 	for u, err := range s.dir.Queues(ctx, read.QueueFilter{Topic: names.OpTopic}, finding.Ignore) {
 		if err != nil {
-			return false, err
+			return false, 0, err
 		}
-		if !u.IsFiller() && u.PhysicalOffset > copies[0].PhysicalOffset && s.addAt(u.PhysicalOffset, namesCopy) && isEnded {
+		if u.IsFiller() || u.PhysicalOffset < last {
+			continue
+		}
+		last = u.PhysicalOffset
+		if s.addAt(last, namesCopy) && isEnded {
 			break
 		}
 	}
-	return isEnded, nil
+	return isEnded, last, nil
 }
 
 // addOutcomes reads the log from the newest copy to its op message. Only that proves a rollback, because the index may lack a commit.

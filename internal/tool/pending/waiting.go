@@ -15,9 +15,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Destination returns the queue for which a record in one of the [names.HoldingTopics] is bound. topic aliases the record.
+// Destination returns the queue for which a waiting or given-up message is bound. topic aliases the record.
 func Destination(r *read.LogRecord) (topic []byte, queue int32, held bool) {
-	if !names.IsHolding(r.Topic) {
+	if !names.HasRealTopic(r.Topic) {
 		return r.Topic, r.QueueID, false
 	}
 	if topic = message.Lookup(r.Properties, message.PropertyRealTopic); topic == nil {
