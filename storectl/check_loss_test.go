@@ -175,7 +175,8 @@ func zeroMiddle(h *planted.Harm) { h.Zero(planted.Log0, 1<<16, 1<<16) }
 const store53 = "rocketmq-5.3.3/clean"
 
 func setOffsets(h *planted.Harm, offsets string) {
-	h.Write("config/consumerOffset.json", `{"offsetTable":{"GoldenNormal@GoldenNormalGroup":`+offsets+`}}`)
+	ofTransactions := strings.Join(regexp.MustCompile(`"[A-Z_]+@CID_RMQ_SYS_TRANS":{[^}]*}`).FindAllString(h.Read("config/consumerOffset.json"), -1), ",")
+	h.Write("config/consumerOffset.json", `{"offsetTable":{"GoldenNormal@GoldenNormalGroup":`+offsets+`,`+ofTransactions+`}}`)
 }
 
 func TestCheckBeginsWithTheVerdictAndTheLoss(t *testing.T) {

@@ -88,7 +88,7 @@ func TestABrokerRefusesTheNewestDatabasesAndNamesConvert(t *testing.T) {
 func requireNewestTraffic(t *testing.T, name, dir string) {
 	t.Helper()
 	requireNoWarning(t, dir)
-	require.Len(t, matchesOf(`prepared +shop +Pay `, succeed(t, "tx", dir)), 2)
+	require.Len(t, matchesOf(`open +shop +Pay `, succeed(t, "tx", dir)), 2)
 	want := []string{"unacknowledged job1", "unacknowledged job3", "unacknowledged job4", "transaction open0", "transaction open1"}
 	for _, key := range golden.LoadNewest(t, name).Served["billing pulls Timers, sorted"] {
 		if strings.HasPrefix(key, "waiting") {

@@ -212,8 +212,8 @@ func (s *txStore) compareWithOpening() {
 	}
 }
 
-// hideOpenHalves moves the saved progress of the store 4.9.7/clean past three of its five open transactions.
-func hideOpenHalves(t *testing.T, dir string, to int) {
+// setHalfProgress sets the saved progress of the store 4.9.7/clean, whose five open half messages are 39 to 43.
+func setHalfProgress(t *testing.T, dir string, to int) {
 	t.Helper()
 	file := dir + "/config/consumerOffset.json"
 	text, err := os.ReadFile(file)

@@ -69,7 +69,7 @@ func TestTransactionsStayOpenIfTheirNewestCopiesAreLost(t *testing.T) {
 			h.Zero("commitlog/00000000000000524288", 31212, 4000)
 			h.Write("abort", "")
 		},
-		"progress past the end": func(t *testing.T, h *planted.Harm) { t.Helper(); hideOpenHalves(t, h.Dir, 500) },
+		"progress past the end": func(t *testing.T, h *planted.Harm) { t.Helper(); setHalfProgress(t, h.Dir, 500) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -86,10 +86,22 @@ func TestTransactionsStayOpenIfTheirNewestCopiesAreLost(t *testing.T) {
 func TestCheckCountsTheTransactionsThatTheProgressHides(t *testing.T) {
 	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
-	hideOpenHalves(t, dir, 42)
+	setHalfProgress(t, dir, 42)
 	require.Contains(t, output(t, cli.StatusFindings, "check", dir), "nobody asks about 3 transactions")
 	require.Regexp(t, `lost .* tx3 `, output(t, cli.StatusFindings, "tx", dir, "--open"))
 	output(t, cli.StatusFindings, "pending", dir)
+}
+
+// Without its progress RocketMQ asks about each copy that no op message names, and a committed message arrives twice.
+func TestCheckCountsTheCommitsThatRocketMQWouldRepeat(t *testing.T) {
+	t.Parallel()
+	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
+	setHalfProgress(t, dir, 0)
+	require.Contains(t, output(t, cli.StatusFindings, "check", dir), "the broker asks again about 7 transactions")
+	planted.New(t, dir).Replace("config/consumerOffset.json", `TRANS":{0:7`, `TRANS":{0:0`)
+	require.Contains(t, output(t, cli.StatusFindings, "check", dir), "asks again about 1 transaction")
+	agreeOnTransactions(t, dir).compareWithOpening()
+	output(t, 0, "check", dir)
 }
 
 func prepare(tb testing.TB, s *rocketstore.Store, key string, body []byte) rocketstore.TransactionEnd {

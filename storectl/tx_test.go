@@ -128,7 +128,7 @@ func TestALostTransactionFolderIsToldAndMadeAgain(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "transaction")))
 	status, out, errOut := call(t, "tx", dir, "--open")
 	require.Equal(t, cli.StatusFindings, status)
-	require.Contains(t, out+errOut, "is open according to the log, but there is neither a state table nor a redo log")
+	require.Contains(t, out+errOut, "is open and not in the state table")
 	require.NotContains(t, errOut, "not stopped cleanly")
 	status, _, _ = call(t, "check", dir)
 	require.Equal(t, cli.StatusFindings, status)
@@ -138,6 +138,6 @@ func TestALostTransactionFolderIsToldAndMadeAgain(t *testing.T) {
 	require.Positive(t, made[0].RedoUnits)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "abort"), nil, 0o600))
 	_, out, errOut = call(t, "tx", dir, "--open")
-	require.Contains(t, out+errOut, "is open according to the log")
+	require.Contains(t, out, "no answer yet")
 	require.Contains(t, errOut, "not stopped cleanly, or running")
 }

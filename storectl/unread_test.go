@@ -39,7 +39,7 @@ func TestASelectionOfUnaffectedMessagesIsComplete(t *testing.T) {
 	for _, line := range []string{
 		"cat DIR --topic AmberPlain", "export DIR --topic AmberPlain", "tail DIR --topic AmberPlain -n 1000", "queues DIR --topic AmberPlain",
 		"cat DIR --topic AmberPrices --queue 2", "get DIR --offset 49152", "get DIR --topic AmberPrices --queue 0 --queue-offset 70",
-		"get DIR --topic AmberPlain --time 2020-01-01", "tx DIR",
+		"get DIR --topic AmberPlain --time 2020-01-01", "tx DIR --json",
 	} {
 		status, _, errOut := call(t, onStore(t, line, dir)...)
 		require.Equal(t, cli.StatusFine, status, line)

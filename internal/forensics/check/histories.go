@@ -20,13 +20,14 @@ type historyChecker struct {
 	out *reporter
 
 	passed    sample // open, but behind the saved progress
+	unended   sample // ended, but the progress hides that
 	forgotten sample // open for us, but not for RocketMQ
 	reopened  sample // ended for us, but not for RocketMQ
 	copied    sample // as reopened, but a recovery does not help
 	asked     sample // ended, but open for both
 	givenUp   sample
 
-	firstOpen int64 // number of the first open half message
+	firstOpen int64 // number of the first half message that lacks its op message
 }
 
 // sample counts transactions, and keeps the first.
@@ -55,12 +56,14 @@ func (c *historyChecker) judge(h *transactions.History) error {
 		c.out.report(*h.Fault)
 	}
 	isReported := h.Fault != nil && h.Fault.Severity != finding.Info
-	if h.Half && h.Open {
+	if h.Half && (h.Open || h.Asked && !h.IsMarked()) {
 		c.firstOpen = min(c.firstOpen, h.Number)
 	}
 	switch {
 	case h.Outcome == transactions.Lost:
 		c.passed.add(h)
+	case h.Half && h.Fault != nil:
+		c.unended.add(h)
 	case isReported:
 	case h.AtRisk && h.Open:
 		c.forgotten.add(h)
@@ -88,15 +91,16 @@ func (c *historyChecker) finish() error {
 		return err
 	}
 	severity := c.dir.RestartSeverity
-	if h := c.reopened.first; h != nil && h.Half && h.Number >= c.firstOpen { // the progress cannot pass an open one
+	if h := c.reopened.first; h != nil && h.Half && h.Number >= c.firstOpen { // the progress cannot pass that one
 		c.copied, c.reopened = c.reopened, sample{}
 	}
 	c.report(&c.passed, finding.PassedTransaction, finding.Warning, "nobody asks about %s")
+	c.report(&c.unended, finding.PassedTransaction, finding.Warning, "the broker asks again about %s with an outcome")
 	if c.forgotten.count+c.reopened.count > 0 {
 		c.report(&c.forgotten, finding.WrongRestart, severity(), "RocketMQ's next start forgets %s without an outcome")
 		c.report(&c.reopened, finding.WrongRestart, severity(), "RocketMQ's next start asks again about %s with an outcome")
 	}
-	c.report(&c.copied, finding.AskedAgain, finding.Info, "RocketMQ asks again about %s with an outcome")
+	c.report(&c.copied, finding.AskedAgain, finding.Info, "RocketMQ asks again about %s with an outcome, until our broker has run on the store")
 	c.report(&c.asked, finding.AskedAgain, finding.Info, "the broker still asks about %s with an outcome")
 	c.report(&c.givenUp, finding.GivenUp, finding.Info, "the broker has given up %s")
 	return nil

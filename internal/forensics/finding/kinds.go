@@ -121,8 +121,8 @@ const (
 	MissingState Kind = "prepared message without state record"
 	// Orphan: a state record, commit, rollback or op message refers to a missing prepared message.
 	Orphan Kind = "transaction without message"
-	// PassedTransaction: the saved progress has passed a half message that has no outcome.
-	PassedTransaction Kind = "open transaction behind the progress"
+	// PassedTransaction: the saved progress has passed a half message without an outcome, or an op message but not its half message.
+	PassedTransaction Kind = "transaction progress contradicts the log"
 	// WrongRestart: the next start of RocketMQ forgets open transactions, or asks again about committed ones.
 	WrongRestart Kind = "transactions at risk when RocketMQ starts"
 	// AskedAgain: brokers still ask about transactions that have an outcome. RocketMQ 5 does that by itself.

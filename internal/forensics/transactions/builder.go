@@ -181,7 +181,7 @@ func (b *Builder) addHalf(r *read.LogRecord) {
 	if half.First >= 0 && b.byNumber[half.First] == nil {
 		b.byNumber[half.First] = h
 	}
-	h.half, h.At, h.Number, h.Checks = half, r.PhysicalOffset, r.QueueOffset, half.Checks
+	h.half, h.At, h.Number, h.Checks, h.opPassed = half, r.PhysicalOffset, r.QueueOffset, half.Checks, false
 	h.Events, b.byAt[h.At] = append(h.Events, e), h
 }
 
@@ -258,6 +258,7 @@ func (b *Builder) addOp(r *read.LogRecord) error {
 			isNamed := e.number == number || e.namesFirst && h.half.First == number
 			e.named = e.named || isNamed && r.QueueOffset >= b.judge.saved.Op
 		}
+		h.opPassed = h.opPassed || number == h.half.Number && r.QueueOffset < b.judge.trusted.Op
 		if err := b.mark(h, r); err != nil {
 			return err
 		}

@@ -74,11 +74,12 @@ type History struct {
 	// Fault is set if the state table or the saved progress contradicts the log.
 	Fault *finding.Finding
 
-	half    halves.Half // the newest half message, as far as linking needs it
-	marked  bool        // an op message has followed
-	waits   bool        // it is in the builder's window
-	first   [3]Event    // saves most transactions an allocation
-	noGroup bool        // its prepared message names no producer group
+	half     halves.Half // the newest half message, as far as linking needs it
+	marked   bool        // an op message has followed
+	opPassed bool        // the progress has passed the op message of its newest copy
+	waits    bool        // it is in the builder's window
+	first    [3]Event    // saves most transactions an allocation
+	noGroup  bool        // its prepared message names no producer group
 }
 
 // Reason is a statement with the place that shows it.
@@ -101,6 +102,9 @@ func (h *History) State() txstate.State {
 
 // IsUnfinished reports whether the transaction needs a producer or an operator.
 func (h *History) IsUnfinished() bool { return h.Open || h.Outcome == GivenUp || h.Outcome == Lost }
+
+// IsMarked reports whether an op message has followed the outcome.
+func (h *History) IsMarked() bool { return h.marked }
 
 // Count returns the number of events of a kind.
 func (h *History) Count(kind Kind) (n int) {

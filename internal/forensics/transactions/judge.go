@@ -123,6 +123,13 @@ func (j *judge) decideHalf(h *History) {
 	case h.Open && !h.Asked:
 		h.AtRisk = h.Outcome == Undecided
 		h.Reason = Reason{Text: "the progress in " + file() + " has passed it, so RocketMQ never asks; rocketstore goes back to it", File: file()}
+	case h.Open && h.opPassed:
+		h.At = h.half.PhysicalOffset
+		h.Reason = Reason{Text: "the progress in " + file() + " has passed its op message, so the broker asks the producer again", File: file()}
+		h.Fault = &finding.Finding{
+			Kind: finding.PassedTransaction, Severity: finding.Warning, File: file(),
+			Text: fmt.Sprintf("the progress has passed the op message that ends the half message at %d, but not that half message", h.At),
+		}
 	case h.Open && h.Outcome != Undecided:
 		h.At = h.half.PhysicalOffset
 		h.Reason = j.reasonAt(h.At, "no op message ends its copy at %d, so the broker asks the producer again", h.At)

@@ -4,14 +4,12 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -81,8 +79,7 @@ func (q *Query) selects(d *read.Dir, log *read.RecordReader, h *History) bool {
 		if find.Match(d, q.Filter, &r) {
 			return true
 		}
-		topic, id := Destination(&r.Record)
-		r.Topic, r.QueueID = []byte(topic), id
+		r.Topic, r.QueueID, _ = read.Destination(&r.Record)
 		return find.Match(d, q.Filter, &r)
 	})
 }
@@ -104,14 +101,6 @@ func (t *Transaction) describe(r *commitlog.Record) {
 	t.Carried, t.StoreTimestamp, t.MsgID = r.QueueOffset, r.StoreTimestamp, r.ID()
 	t.Group = string(message.Lookup(r.Properties, message.PropertyProducerGroup))
 	t.Keys = string(message.Lookup(r.Properties, message.PropertyKeys))
-	t.Topic, t.QueueID = Destination(r)
-}
-
-// Destination returns the queue that the producer of a transaction's record has named.
-func Destination(r *commitlog.Record) (topic string, queueID int32) {
-	if !names.HasRealTopic(r.Topic) {
-		return string(r.Topic), r.QueueID
-	}
-	id, _ := strconv.ParseUint(string(message.Lookup(r.Properties, message.PropertyRealQueueID)), 10, 31) // RocketMQ too takes 0 for an invalid one
-	return string(message.Lookup(r.Properties, message.PropertyRealTopic)), int32(id)
+	topic, id, _ := read.Destination(r)
+	t.Topic, t.QueueID = string(topic), id
 }

@@ -55,7 +55,7 @@ func (w *tracer) followTransaction(ctx context.Context) error {
 		return nil
 	}
 	group := string(message.Lookup(r.Properties, message.PropertyProducerGroup))
-	topic, queue := transactions.Destination(&r.Record)
+	topic, queue, _ := read.Destination(&r.Record)
 	switch {
 	case !h.Half:
 		_ = w.stepAt(r, "prepared message", StepOK, "%s, number %d in the state table, producer group %q", archived.Describe(&r.Record), r.QueueOffset, group)
@@ -67,7 +67,7 @@ func (w *tracer) followTransaction(ctx context.Context) error {
 	if commit := w.archivedCommit(h); commit != nil {
 		return w.stepAt(commit, endStep, StepOK, "committed: %s", archived.Describe(&commit.Record))
 	}
-	if h.Outcome != transactions.Committed && topic == "" {
+	if h.Outcome != transactions.Committed && names.HasRealTopic(topic) {
 		return w.stepAt(r, endStep, StepBroken, "the half message does not name its topic")
 	}
 	if h.Outcome != transactions.Committed {

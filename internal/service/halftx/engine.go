@@ -64,8 +64,8 @@ type Engine struct {
 	pending    halves.Progress
 	pendingEnd int64
 
-	lostMessages atomic.Bool // Options.LostMessages, until the progress has gone back for it
-	wentBack     atomic.Bool // the next review must read the whole log, because RocketMQ 4 gives up without an op message
+	lostMessages atomic.Bool  // Options.LostMessages, until the progress has gone back for it
+	wentBackFrom atomic.Int64 // the progress in the half topic before it went back; 0 after the next review
 }
 
 // Options configure an [Engine].

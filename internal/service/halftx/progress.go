@@ -199,7 +199,7 @@ func (e *Engine) lowerProgress() halves.Progress {
 	if !isDoubtful || lowered == stored {
 		return stored
 	}
-	e.wentBack.Store(true)
+	e.wentBackFrom.Store(stored.Half)
 	if !e.opts.ReadOnly {
 		e.logger.Warn("transaction progress may rest on lost messages; going back", "offset", stored.Half, "end", endHalf, "to", lowered.Half)
 		e.setStored(names.HalfTopic, lowered.Half)

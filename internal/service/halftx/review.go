@@ -31,7 +31,8 @@ func (e *Engine) refreshReviewed(ctx context.Context) error {
 }
 
 func (e *Engine) review(ctx context.Context, from int64) error {
-	if e.wentBack.Swap(false) {
+	passed := e.wentBackFrom.Swap(0)
+	if passed > 0 { // RocketMQ 4 gives up without an op message
 		from = 0
 	}
 	_, end := e.store.Reader().Bounds()
@@ -56,7 +57,11 @@ func (e *Engine) review(ctx context.Context, from int64) error {
 	}
 	err = e.refresh()
 	for number, res := range found {
-		e.set.commit(number, res)
+		if number < passed { // it needs no op message, and must not hold the progress back
+			e.set.drop(number, res.PhysicalOffset)
+		} else {
+			e.set.commit(number, res)
+		}
 	}
 	return err
 }

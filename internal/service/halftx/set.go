@@ -273,6 +273,13 @@ func (s *halfSet) commit(number int64, res change.Result) {
 	s.ends[number] = res
 }
 
+// drop removes a half message whose outcome lies at a physical offset.
+func (s *halfSet) drop(number, outcome int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removeEnded(number, outcome)
+}
+
 // committed returns the commit of a half message whose op message is still missing.
 func (s *halfSet) committed(number int64) (change.Result, bool) {
 	s.mu.Lock()

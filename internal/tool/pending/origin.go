@@ -43,7 +43,7 @@ func unreadable(file, effect string, err error) finding.Finding {
 
 // Origin returns an item with the real topic and queue of a record. A retry or a dead letter also gets its kind, group and attempts.
 func (t *Tables) Origin(r *read.LogRecord) Item {
-	topic, queue, _ := Destination(r)
+	topic, queue, _ := read.Destination(&r.Record)
 	it := Item{Topic: string(topic), QueueID: queue}
 	first := property(r, message.PropertyRetryTopic)
 	if group, ok := strings.CutPrefix(it.Topic, names.DeadLetterPrefix); ok {

@@ -29,7 +29,8 @@ func unfinishedTransactions(ctx context.Context, d *read.Dir, report func(findin
 // transactionItem returns the item of a transaction whose newest message is r.
 func transactionItem(h *transactions.History, r *read.LogRecord) Item {
 	it := Item{Kind: Transaction, Outcome: h.Outcome, Attempts: h.Checks, Group: property(r, message.PropertyProducerGroup)}
-	it.Topic, it.QueueID = transactions.Destination(&r.Record)
+	topic, queue, _ := read.Destination(&r.Record)
+	it.Topic, it.QueueID = string(topic), queue
 	if !h.Open {
 		it.Kind = GivenUp
 	}

@@ -12,19 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/message"
 )
-
-// Destination returns the queue for which a waiting or given-up message is bound. topic aliases the record.
-func Destination(r *read.LogRecord) (topic []byte, queue int32, held bool) {
-	if !names.HasRealTopic(r.Topic) {
-		return r.Topic, r.QueueID, false
-	}
-	if topic = message.Lookup(r.Properties, message.PropertyRealTopic); topic == nil {
-		topic = r.Topic
-	}
-	return topic, queueID(property(r, message.PropertyRealQueueID)), true
-}
 
 // Waiting tells whether single records of the [names.HoldingTopics] still wait. Unlike [List], it reads each kind of state only when
 // a record needs it. A record whose state cannot be read counts as waiting; List reports the reason.

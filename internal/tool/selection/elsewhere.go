@@ -36,7 +36,7 @@ func (s *Selection) Watch(d *read.Dir) *Held {
 
 // Add looks at a record. Records must come in log order within each topic.
 func (h *Held) Add(ctx context.Context, r *read.LogRecord) {
-	topic, queue, held := pending.Destination(r)
+	topic, queue, held := read.Destination(&r.Record)
 	if !held || r.Damaged != "" || r.Archive != "" {
 		return
 	}

@@ -33,6 +33,9 @@ func Import(ctx context.Context, dir string, o *rocketstore.Options, records *Sp
 	f := finisher{state: &records.state, line: store.Dialect().Name, offsetsFile: o.ConsumerOffsetsFile}
 	_, f.hasHalves = records.first[names.Queue{Topic: names.HalfTopic}]
 	f.done, err = Build(ctx, store, (*assembly.Store)(store).Log().SegmentSize(), records)
+	if err == nil && f.hasHalves {
+		err = readTransactions(ctx, store)
+	}
 	if err = errors.Join(err, store.Close(context.WithoutCancel(ctx))); err != nil {
 		return f.done, err
 	}
@@ -40,6 +43,14 @@ func Import(ctx context.Context, dir string, o *rocketstore.Options, records *Sp
 		return f.done, f.finish(o.FS)
 	}
 	return f.done, newdir.In(dir, f.finish)
+}
+
+// readTransactions makes the store save its progress in the half topic. Without that, RocketMQ asks again about each older copy.
+func readTransactions(ctx context.Context, store *rocketstore.Store) error {
+	for _, err := range store.OpenTransactions(ctx) {
+		return err
+	}
+	return nil
 }
 
 // finisher completes the files of the closed store. The services of an open one would save their own progress over the offsets.

@@ -18,7 +18,7 @@ var commonFlags = map[string]string{
 	"serve":   "listen",
 	"stat":    "topic since until",
 	"top":     "by number topic since until group",
-	"tx":      "open redo",
+	"tx":      "open topic key group limit table redo",
 	"cat":     "topic key since until text where body format limit count",
 	"get":     "topic key id offset queue queue-offset time body format limit",
 	"pending": "kind group topic key body format limit",

@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/message"
@@ -283,11 +282,11 @@ func (f *finder) conclude(ctx context.Context, a *cli.App, d *read.Dir, found, e
 func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *read.Dir, limit int64, tell func(*read.LogRecord) error) error {
 	onlyCopies := map[string]bool{} // by unique key; the messages of a batch may share one
 	return f.each(ctx, a, d, limit, func(r *read.LogRecord) bool {
-		topic, _, _ := pending.Destination(r)
+		topic, _, _ := read.Destination(&r.Record)
 		return f.named != nil || len(f.Topics) > 0 || !names.IsSystem(string(topic)) || string(topic) == names.BenchmarkTopic
 	}, func(r *read.LogRecord) error {
 		if id := read.UniqueKey(r); id != "" {
-			_, _, held := pending.Destination(r)
+			_, _, held := read.Destination(&r.Record)
 			isCopy := held || names.OfGroup(r.Topic) || !r.SysFlag.Queued()
 			wasCopy, told := onlyCopies[id]
 			onlyCopies[id] = isCopy && (wasCopy || !told)
