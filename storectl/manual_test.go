@@ -20,7 +20,7 @@ import (
 // block, <!-- store NAME --> or <!-- case NAME -->, puts a fresh copy of that store at ./store. With -update the test
 // rewrites the output in the page.
 func TestManualShowsWhatCommandsPrint(t *testing.T) {
-	for _, page := range []string{"tools/repair.md", "tools/find.md", "tools/move.md"} {
+	for _, page := range []string{"tools/repair.md", "tools/find.md", "tools/move.md", "tools/transactions.md"} {
 		t.Run(page, func(t *testing.T) { require.Positive(t, runPage(t, page)) })
 	}
 }
