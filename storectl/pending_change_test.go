@@ -206,6 +206,11 @@ func TestPendingDeliversOrDismissesAGivenUpTransactionOnce(t *testing.T) {
 		require.Empty(t, changePending(t, "commit --all", dir, way))
 	}, func(t *testing.T, dir string) {
 		require.Empty(t, pendingKinds(t, dir))
+		for _, key := range []string{"tx-0", "tx-3"} {
+			_, out, _ := call(t, "why", dir, "--key", key)
+			require.Contains(t, out, "rolled back at", key)
+			require.NotContains(t, out, "for an operator", key)
+		}
 		require.Equal(t, []string{"first", "tx-1", "tx-2"}, queuedBodies(t, dir, "Payments"))
 	})
 }

@@ -148,6 +148,10 @@ func (s *search) followHalf(ctx context.Context, maxScan int64) (from int64, _ e
 	case !slices.ContainsFunc(s.records, func(r read.LogRecord) bool { return halves.IsOutcome(&r.Record) }):
 		return math.MaxInt64, s.addOutcomes(ctx, newest.PhysicalOffset)
 	}
+	// An operator may have dismissed a given-up transaction, and no index has that rollback.
+	if i := slices.IndexFunc(s.records, func(r read.LogRecord) bool { return halves.IsGivenUp(&r.Record) }); i >= 0 {
+		return s.records[i].PhysicalOffset, err
+	}
 	return math.MaxInt64, err
 }
 
