@@ -95,8 +95,8 @@ func lostByTools(t *testing.T, dir string) map[place]bool {
 	if _, out, _ := call(t, "plan", dir, "--on-damage", "skip", "--json"); out != "" {
 		var p opening.Plan
 		require.NoError(t, json.Unmarshal([]byte(out), &p))
-		for _, l := range p.Lost {
-			addPlaces(all, l.Topic, l.QueueID, l.FromOffset, l.ToOffset)
+		for _, l := range p.Ranges {
+			addPlaces(all, l.Topic, l.QueueID, l.From, l.To)
 		}
 	}
 	return all

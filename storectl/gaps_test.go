@@ -14,10 +14,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/gapped"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/opening"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/look"
 )
 
@@ -86,7 +86,7 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 			}
 			command := func(dir string) []string { return slices.Insert(slices.Clone(tt.args), 1, dir) }
 			text := output(t, 0, command(golden.Copy(t, s.Dir))...)
-			var out struct{ Lost []opening.LostRow }
+			var out struct{ Lost []verdict.Range }
 			require.NoError(t, json.Unmarshal([]byte(output(t, 0, append(command(s.Dir), "--json")...)), &out))
 
 			if slices.Contains(tt.args, "--dry-run") {
@@ -98,9 +98,9 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 			lines = lines[:len(lines)-1]
 			for i, line := range lines[len(lines)-len(out.Lost):] {
 				l := out.Lost[i]
-				offsets := "queue offsets " + itoa(l.FromOffset) + " to " + itoa(l.ToOffset)
-				if l.FromOffset == l.ToOffset {
-					offsets = "queue offset " + itoa(l.FromOffset)
+				offsets := "queue offsets " + itoa(l.From) + " to " + itoa(l.To)
+				if l.From == l.To {
+					offsets = "queue offset " + itoa(l.From)
 				}
 				after := ","
 				if tt.args[1] == "cut" { // it names no next message
@@ -116,7 +116,7 @@ func TestSwapListsTheMessagesThatTheRebuildLeftOut(t *testing.T) {
 	t.Parallel()
 	s, made := gapped.Whole(t).Damage(), filepath.Join(golden.TempDir(t), "new")
 	output(t, cli.StatusFindings, "rebuild", s.Dir, "--to", made, "queues")
-	var out struct{ Lost []opening.LostRow }
+	var out struct{ Lost []verdict.Range }
 	require.NoError(t, json.Unmarshal([]byte(output(t, 0, "swap", s.Dir, "--from", made, "--json")), &out))
 	require.ElementsMatch(t, missingMessages(t, gapped.Whole(t), s), listedMessages(out.Lost))
 }
@@ -137,9 +137,9 @@ func missingMessages(t *testing.T, had, has *gapped.Store) (missing []string) {
 	return missing
 }
 
-func listedMessages(lost []opening.LostRow) (listed []string) {
+func listedMessages(lost []verdict.Range) (listed []string) {
 	for _, l := range lost {
-		for at := l.FromOffset; at <= l.ToOffset; at++ {
+		for at := l.From; at <= l.To; at++ {
 			listed = append(listed, l.Topic+" "+itoa(at))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/opening"
@@ -51,11 +52,11 @@ func openingOf(t *testing.T, verb, dir string) (result opening.Plan) {
 	return result
 }
 
-func placesOf(t *testing.T, lost []opening.LostRow) map[place]bool {
+func placesOf(t *testing.T, lost []verdict.Range) map[place]bool {
 	all, listed := map[place]bool{}, int64(0)
 	for _, l := range lost {
-		addPlaces(all, l.Topic, l.QueueID, l.FromOffset, l.ToOffset)
-		listed += l.ToOffset - l.FromOffset + 1
+		addPlaces(all, l.Topic, l.QueueID, l.From, l.To)
+		listed += l.To - l.From + 1
 	}
 	require.Len(t, all, int(listed), "a message is listed twice: %v", lost)
 	return all
@@ -67,8 +68,8 @@ func requireOneSkipLosesWhatCheckNames(t *testing.T, dir string, before map[plac
 	destroyed := destroyedIn(stats.Loss)
 	plan := openingOf(t, "plan", dir)
 	require.Zero(t, plan.Believed)
-	require.Equal(t, destroyed, placesOf(t, plan.Lost), "check and plan")
-	require.Equal(t, destroyed, placesOf(t, openingOf(t, "recover", dir).Lost), "check and recover")
+	require.Equal(t, destroyed, placesOf(t, plan.Ranges), "check and plan")
+	require.Equal(t, destroyed, placesOf(t, openingOf(t, "recover", dir).Ranges), "check and recover")
 
 	after, missed := consume(t, dir), map[place]bool{}
 	for p := range before {
@@ -148,8 +149,8 @@ func TestPlanNamesLostMessagesWhoseUnitsAreLostToo(t *testing.T) {
 
 			stats, _ := statsOfCheck(t, dir)
 			text := mustWork(t, "plan", dir, "--on-damage", "skip")
-			planned := placesOf(t, openingOf(t, "plan", dir).Lost)
-			require.Equal(t, placesOf(t, openingOf(t, "recover", dir).Lost), planned, "recover and plan")
+			planned := placesOf(t, openingOf(t, "plan", dir).Ranges)
+			require.Equal(t, placesOf(t, openingOf(t, "recover", dir).Ranges), planned, "recover and plan")
 			destroyed := destroyedIn(stats.Loss)
 			for p := range planned {
 				require.Contains(t, destroyed, p)
@@ -170,7 +171,7 @@ func TestSkipRestoresABlankThatIsShorterThanARecord(t *testing.T) {
 	h := planted.New(t, dir)
 	h.Write(planted.Log0, string(log))
 	h.Write("commitlog/"+mappedfile.SegmentName(size), string(append(recovery.Fillers(size, 2*size-rest, 2), make([]byte, rest)...)))
-	require.Empty(t, openingOf(t, "recover", dir).Lost)
+	require.Empty(t, openingOf(t, "recover", dir).Ranges)
 	require.Equal(t, string(commitlog.AppendBlank(nil, rest)), h.Read(planted.Log0)[size-rest:][:commitlog.BlankSize])
 }
 
@@ -196,9 +197,9 @@ func TestATornLastRecordIsLostOnlyIfACheckpointCoversIt(t *testing.T) {
 	const stored = 1795984567519 // the store time of the last record
 	dir := golden.Unpack(t, "rocketmq-5.3.3/abort")
 	zeroLog(t, dir, 644048, 644148)
-	require.Empty(t, openingOf(t, "plan", dir).Lost)
+	require.Empty(t, openingOf(t, "plan", dir).Ranges)
 	planted.New(t, dir).Put64("checkpoint", 0, stored)
-	require.Equal(t, map[place]bool{{"GoldenNormal", 1, 113}: true}, placesOf(t, openingOf(t, "plan", dir).Lost))
+	require.Equal(t, map[place]bool{{"GoldenNormal", 1, 113}: true}, placesOf(t, openingOf(t, "plan", dir).Ranges))
 }
 
 func TestDamageThatAppearsDuringRecoveryIsNotTakenForARefusal(t *testing.T) {

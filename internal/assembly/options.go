@@ -72,6 +72,8 @@ type Wiring struct {
 	NoFirstKeptFile bool
 	// Restores marks the opening that completes a restore. It serves nobody, so it needs no tiered storage.
 	Restores bool
+	// Draft receives all changes instead of the store's directory, and shows its files. A repair tries its recovery there.
+	Draft mappedfile.FS
 }
 
 // Compaction is rocketstore.Compaction.

@@ -19,6 +19,7 @@ import (
 type Place struct {
 	Dir                      string
 	FS                       mappedfile.FS // replaces Dir
+	Draft                    mappedfile.FS // replaces only the files: Dir and the log's directories still count
 	LogDirs, ReadOnlyLogDirs []string
 }
 
@@ -42,6 +43,9 @@ func (p Place) Open(readOnly bool) (*Dir, error) {
 		return nil, err
 	}
 	missing := missingDirs(log) // first, so that a directory that appears meanwhile counts as a change
+	if p.Draft != nil {
+		return &Dir{FS: p.Draft, Log: log, missing: missing}, nil
+	}
 	fsys, err := mappedfile.OpenDir(p.Dir, &mappedfile.DirOptions{ReadOnly: readOnly, Elsewhere: log})
 	if err != nil {
 		return nil, err

@@ -172,6 +172,7 @@ func (c *checker) run(ctx context.Context) error {
 		func() error { return c.checkCatalog(ctx, spans) },
 		func() error { return settings.run(ctx, spans, c.queues.samples) },
 		func() error { return settings.compareDelays(ctx) },
+		func() error { return c.countPrepared(ctx) },
 		func() error { return timers.Check(ctx, c.dir, c.out.report) },
 	} {
 		if err := c.out.handleError(ctx, step()); err != nil {
@@ -190,7 +191,7 @@ func (c *checker) sumUpLoss(spans map[names.Queue]queueSpan, settings *configChe
 	l.Groups = c.loss.groups(&settings.Offsets, spans, settings.missed)
 	l.Unknown = c.unknownLosses()
 	l.IndexDamaged = c.out.hasFault(damagedIndex...)
-	var destroyed int64
+	destroyed := int64(len(l.Prepared))
 	for _, t := range l.Topics {
 		destroyed += t.Destroyed
 	}

@@ -2,11 +2,15 @@ package check
 
 import (
 	"context"
+	"io/fs"
+	"path"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
@@ -31,6 +35,13 @@ func withCircumstances(ctx context.Context, d *read.Dir, yield func(finding.Find
 				c.Segment = d.SegmentRemedy(f, segments())
 			} else if f.Severity != finding.Info && d.InLogFolder(f.File) {
 				c.Segment = misnamed()[f.File]
+			}
+			switch f.Kind {
+			case finding.ForeignFile, finding.EmptySegment:
+				info, err := fs.Lstat(d.FS, f.File)
+				c.Movable = err == nil && info.Mode().IsRegular()
+			case finding.BadFile:
+				c.GoodBackup = path.Dir(f.File) == layout.Config && config.BackupReadable(d.Mapped(), f.File, ownfile.Tables()...)
 			}
 			f = c.AttachTo(f)
 		}

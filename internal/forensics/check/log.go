@@ -72,7 +72,7 @@ func (l *checkedLog) isReplayed(file string) bool { return path.Base(file) >= l.
 // coverage returns what is known of the records in the damaged ranges. Call it only after the scan.
 func (l *checkedLog) coverage() *coverage {
 	if l.covered == nil {
-		l.covered = newCoverage(l.damaged, l.segmentSize)
+		l.covered = newCoverage(l.writtenDamage(), l.segmentSize)
 	}
 	return l.covered
 }

@@ -16,10 +16,17 @@ import (
 type Loss struct {
 	Topics []TopicLoss `json:"topics,omitempty"`
 	Groups []GroupLoss `json:"groups,omitempty"`
+	// Prepared lists the physical offsets of the destroyed messages of open 3.1 transactions. They are in no queue.
+	Prepared []int64 `json:"prepared,omitempty"`
 	// Unknown lists why more messages may be destroyed than are counted. If it is empty, the counts are exact.
 	Unknown []string `json:"unknown,omitempty"`
 	// IndexDamaged means that queries by key may miss more messages than NotIndexed counts.
 	IndexDamaged bool `json:"indexDamaged,omitempty"`
+}
+
+// Possible reports whether a record is destroyed, or may be.
+func (l *Loss) Possible() bool {
+	return len(l.Prepared)+len(l.Unknown) > 0 || slices.ContainsFunc(l.Topics, func(t TopicLoss) bool { return t.Destroyed > 0 })
 }
 
 // TopicLoss is the part of a [Loss] in one topic.

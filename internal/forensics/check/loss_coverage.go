@@ -1,10 +1,14 @@
 package check
 
 import (
+	"bytes"
+	"os"
+	"slices"
 	"sort"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 )
 
 // coverage tells whether the destroyed messages that a check has counted fill the damaged ranges of the log. If they do, the count
@@ -17,12 +21,48 @@ import (
 type coverage struct {
 	segmentSize int64
 	ranges      []coveredRange // ascending and apart
+	counted     map[int64]bool // the first known records, because a redo log names the commits a second time
 }
+
+// maxCounted limits the memory of a coverage.
+const maxCounted = 1 << 16
 
 type coveredRange struct {
 	from, to int64
 	covered  int64           // bytes of the known records
 	lastEnd  map[int64]int64 // the end of the last known record, by the start of its segment
+}
+
+// writtenDamage returns the damaged ranges without the unused rest of the last segment, which the scan takes for a part of a torn record.
+func (l *checkedLog) writtenDamage() []finding.Finding {
+	all := slices.Clone(l.damaged)
+	for i, f := range all {
+		if f.To > l.stats.LogEnd && l.segmentSize > 0 && f.To%l.segmentSize == 0 && f.To-f.From <= l.segmentSize {
+			all[i].To = l.writtenEnd(f)
+		}
+	}
+	return all
+}
+
+// writtenEnd returns the physical offset after the last byte of a damaged range that is not zero. It reads forward, as an archive needs.
+// A range that cannot be read counts whole.
+func (l *checkedLog) writtenEnd(f finding.Finding) int64 {
+	file, err := l.dir.Mapped().OpenFile(f.File, os.O_RDONLY, 0)
+	if err != nil {
+		return f.To
+	}
+	defer func() { _ = file.Close() }() // only read
+	end, b := f.From, make([]byte, min(1<<18, f.To-f.From))
+	for at := f.From; at < f.To; at += int64(len(b)) {
+		b = b[:min(int64(len(b)), f.To-at)]
+		if n, _ := file.ReadAt(b, at%l.segmentSize); n < len(b) {
+			return f.To
+		}
+		if !sparse.AllZero(b) {
+			end = at + int64(len(bytes.TrimRight(b, "\x00")))
+		}
+	}
+	return end
 }
 
 // newCoverage takes the ranges that are damaged or missing now. Those that a repair has replaced have no severity.
@@ -34,7 +74,7 @@ func newCoverage(damaged []finding.Finding, segmentSize int64) *coverage {
 		}
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].from < all[j].from })
-	c := &coverage{segmentSize: max(segmentSize, 1)}
+	c := &coverage{segmentSize: max(segmentSize, 1), counted: map[int64]bool{}}
 	for _, r := range all {
 		if n := len(c.ranges); n > 0 && r.from <= c.ranges[n-1].to {
 			c.ranges[n-1].to = max(c.ranges[n-1].to, r.to)
@@ -57,6 +97,9 @@ func (c *coverage) add(at int64, size int32) {
 	found := c.between(at, at+1)
 	if len(found) == 0 {
 		return
+	}
+	if len(c.counted) < maxCounted {
+		c.counted[at] = true
 	}
 	r, segment := &found[0], at-at%c.segmentSize
 	end := min(at+int64(size), r.to)

@@ -21,9 +21,11 @@ func (f Finding) Advice(store remedy.Store) (means, todo string) {
 
 // Circumstances holds what the remedy of a finding depends on, besides its kind and file. Only a check sets it.
 type Circumstances struct {
-	AtLogEnd bool // the finding is damage in the log that no good record follows
-	Killed   bool
-	Segment  remedy.Remedy // for a segment that only has the wrong name or is too long
+	AtLogEnd   bool // the finding is damage in the log that no good record follows
+	Killed     bool
+	Movable    bool          // the finding's file is a regular one
+	GoodBackup bool          // it has a .bak that can be read
+	Segment    remedy.Remedy // for a segment that only has the wrong name or is too long
 	// These modes rule out some repairs.
 	DLedgerOrRocksDB, RocksDBConfig, BatchQueues, Member bool
 }
@@ -39,11 +41,16 @@ func IsLogDamage(f Finding) bool {
 	return f.folder() == derive.CommitLogDir && f.To > f.From && f.Severity != Info && f.remedyForFile().Action == remedy.SkipDamage
 }
 
+// Action returns the way to deal with a finding.
+func (f Finding) Action() remedy.Action { return f.remedy().Action }
+
 // remedy chooses the remedy of a finding.
 func (f Finding) remedy() remedy.Remedy {
 	r := cmp.Or(f.when.Segment, f.remedyForFile())
 	switch a := r.Action; {
-	case !a.InPlace() || a == remedy.FinishRepair:
+	case !a.Repairs():
+	case a == remedy.MoveAside && (!f.when.Movable || f.when.Member || f.when.DLedgerOrRocksDB):
+		return byHand(r.Reason, "move it out of the directory")
 	case f.when.Member:
 		return byHand(r.Reason, "a member of a replicated broker is not repaired in place: if the other members work, start it on an empty directory")
 	case f.when.DLedgerOrRocksDB && a != remedy.RestoreConfig && a != remedy.RepairCompaction, f.when.RocksDBConfig && a.Recovers():
@@ -73,8 +80,7 @@ func (f Finding) remedyForFile() remedy.Remedy {
 		case f.Kind == WrongSize:
 			r.Action = remedy.CopyOrSkip
 		case f.Kind == Gap:
-			return byHand(r.Reason, "restore the missing files from a replica or a backup, or name their directories with --commitlog; "+
-				"without a copy, nothing: the store works, and this finding stays until retention passes the gap")
+			r.Action = remedy.FillGap
 		case f.Kind == ShortSegment:
 			r.Action = remedy.AcceptLoss
 		case f.Kind == Orphan && f.Severity != Info:
@@ -92,12 +98,15 @@ func (f Finding) remedyForFile() remedy.Remedy {
 			return by(r.Reason, remedy.Rebuild)
 		}
 	case derive.BatchQueueDir, derive.ExtensionDir: // neither rebuild nor recover writes these files
-		if f.Kind != WrongExt && r.Action.InPlace() {
+		if f.Kind != WrongExt && r.Action.InPlace() && r.Action != remedy.MoveAside {
 			r.Action = remedy.Copy
 		}
 	case derive.ConfigDir:
 		if f.File == layout.DelayOffsets && (f.Kind == BadFile || f.Kind == OffsetBeyond) {
 			return remedyByKind[WrongDelay]
+		}
+		if f.Kind == BadFile && f.when.GoodBackup {
+			return remedyByKind[BackupInUse]
 		}
 		if f.Kind == BadFile {
 			return byHand(r.Reason, "stop the broker and correct the file, or replace it with its .bak or another good copy")
@@ -131,8 +140,8 @@ const (
 
 // remedyByKind holds the meaning and the remedy of each kind.
 var remedyByKind = map[Kind]remedy.Remedy{
-	ForeignFile:  byHand("RocketMQ refuses to start, or stops reading the folder there", "move it out of the directory"),
-	EmptySegment: byHand("the broker stopped before it sized a new file; 4.x does not start with it", "remove the file"),
+	ForeignFile:  by("RocketMQ refuses to start, or stops reading the folder there", remedy.MoveAside),
+	EmptySegment: by("the broker stopped before it sized a new file; 4.x does not start with it", remedy.MoveAside),
 	ShortSegment: by("the file lost its end, or was never sized; RocketMQ refuses to start", remedy.Recover),
 	WrongSize:    by("RocketMQ refuses to start, or leaves the file out", remedy.Copy),
 	Gap:          by("the messages in between are lost; rocketstore's readers continue after the gap, but RocketMQ's consumers may stop before it", remedy.Copy),

@@ -34,8 +34,9 @@ func (c Command) flagsFor(s Store) string {
 	if len(s.LogDirs) > 0 && !slices.Contains(c, "--commitlog") {
 		flags.WriteString(" --commitlog " + QuoteList(s.LogDirs...))
 	}
+	recovers := c[0] == "recover" || slices.Contains(c, "--accept-loss")
 	for _, option := range slices.Sorted(maps.Keys(s.Sizes)) {
-		if flag := "--" + Option(option).Flag(); c[0] == "recover" && !slices.Contains(c, flag) {
+		if flag := "--" + Option(option).Flag(); recovers && !slices.Contains(c, flag) {
 			flags.WriteString(" " + flag + " " + strconv.FormatInt(s.Sizes[option], 10))
 		}
 	}

@@ -18,8 +18,10 @@ const (
 	ByHand // do Remedy.Task
 	Copy
 	Explain
+	MoveAside // a file that does not belong in its folder
 	RestoreConfig
 	RebuildFirst // for a file that recover refuses
+	FillGap
 	CopyOrSkip
 	SkipDamage
 	AcceptLoss
@@ -35,29 +37,26 @@ const (
 const RenameSegment = "rename or unpack the file, so that its name is only the 20 digits; move it away only if its messages are not wanted"
 
 // InPlace reports whether the action changes the store with storectl.
-func (a Action) InPlace() bool {
-	if a == FinishRepair {
-		return true
-	}
-	return a >= RestoreConfig && a != Convert
-}
+func (a Action) InPlace() bool { return a == FinishRepair || a.Repairs() }
 
-// Recovers reports whether the action runs recover.
-func (a Action) Recovers() bool {
-	return a == CopyOrSkip || a == SkipDamage || a == AcceptLoss || a == CutTail || a == Recover
-}
+// Repairs reports whether the verb repair takes the action.
+func (a Action) Repairs() bool { return a >= MoveAside && a != Convert }
+
+// Loses reports whether the action gives up a part of the log.
+func (a Action) Loses() bool { return FillGap <= a && a <= CutTail }
+
+// Recovers reports whether the action needs a recovery.
+func (a Action) Recovers() bool { return a.Loses() || a == Recover }
+
+// Blocks reports whether no repair may begin before the action is done.
+func (a Action) Blocks() bool { return a < ByHand }
 
 // WaitsFor reports whether a should be left out after an earlier action, which may make it unnecessary or impossible.
 func (a Action) WaitsFor(earlier Action) bool {
-	switch {
-	case a <= Copy:
+	if a <= Copy {
 		return a == Copy && earlier == RepairSegment
-	case earlier < ByHand:
-		return true
-	case earlier == RebuildFirst:
-		return a == RebuildFirst || a >= Rebuild
 	}
-	return earlier >= CopyOrSkip && a >= CopyOrSkip
+	return earlier.Blocks()
 }
 
 // Remedy is the advice for a finding.
@@ -86,9 +85,7 @@ func (r Remedy) TextFor(s Store) string {
 }
 
 func (r Remedy) steps() *Text {
-	accept, swap := Run("recover", "--on-damage", "skip"), Run("swap", "--from", "NEW")
-	// Recover alone would not do: it does not read the part of the log that a clean stop or a checkpoint covers.
-	skip := Textf("run %v, then %v", Run("repair", "skip"), accept)
+	repair, accept := Run("repair"), Run("repair", "--accept-loss")
 	switch r.Action {
 	case FinishRepair:
 		return Textf("run %v before the store is opened for writing; if it was opened since, move the journal away instead", FinishOrUndo())
@@ -99,12 +96,15 @@ func (r Remedy) steps() *Text {
 		return Textf("restore the file from a replica or a backup of the same moment")
 	case Explain:
 		return Textf("decode the record with %v and compare it with a replica; if they differ, restore the file from there", Run("explain", Quote(cmp.Or(r.File, "FILE")), cmp.Or(r.Offset, "OFFSET")))
-	case RestoreConfig:
-		return Textf("stop the broker and run %v", Run("repair", "restore"))
+	case MoveAside, RestoreConfig, Rebuild, RebuildFirst, RebuildCheckpoint:
+		return Textf("stop the broker and run %v", repair)
+	case FillGap:
+		return Textf("restore the missing files from a replica or a backup, or name their directories with --commitlog; "+
+			"if there is no copy, stop the broker and run %v", accept)
 	case CopyOrSkip:
-		return Textf("%v; if it was cut short and there is no copy, %v", Remedy{Action: Copy}, skip)
+		return Textf("%v; if it was cut short and there is no copy, stop the broker and run %v", Remedy{Action: Copy}, accept)
 	case SkipDamage:
-		return Textf("stop the broker and keep a copy; to keep all good records, %v; fetch the lost ones from a replica", skip)
+		return Textf("stop the broker and run %v, which keeps all good records; fetch the lost ones from a replica", accept)
 	case AcceptLoss:
 		return Textf("if the log was copied incompletely, copy it again; otherwise stop the broker and run %v", accept)
 	case CutTail:
@@ -112,13 +112,9 @@ func (r Remedy) steps() *Text {
 	case Recover:
 		return Textf("stop the broker and run %v", Run("recover"))
 	case RepairCompaction:
-		return Textf("stop the broker and run %v; it takes what it can from the commit log, and only a backup has the rest", Run("repair", "compaction"))
+		return Textf("stop the broker and run %v; it takes what it can from the commit log, and only a backup has the rest", repair)
 	case Convert:
 		return Textf("this kind of store is not repaired in place: restore it from a replica, or make a plain copy with %v", Run("convert", "--to", "NEW"))
-	case Rebuild, RebuildFirst:
-		return Textf("stop the broker, run %v, then %v", Run("rebuild", "--to", "NEW"), swap)
-	case RebuildCheckpoint:
-		return Textf("stop the broker, run %v, then %v", Run("rebuild", "--to", "NEW", "checkpoint"), swap)
 	}
 	return Textf("")
 }

@@ -32,6 +32,6 @@ func FuzzPrintedCommands(f *testing.F) {
 		require.Equal(t, dir, remedy.Store{}.Fill(dir))
 		r, store := remedy.Remedy{Action: remedy.Rebuild}, remedy.Store{Dir: dir, LogDirs: []string{dir}}
 		require.Equal(t, r.TextFor(store), store.Fill(r.TextFor(remedy.Store{})))
-		require.Equal(t, `stop the broker, run "", then ""`, remedy.Replace(r.TextFor(store), func(string) string { return "" }))
+		require.Equal(t, `stop the broker and run ""`, remedy.Replace(r.TextFor(store), func(string) string { return "" }))
 	})
 }

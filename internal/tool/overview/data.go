@@ -80,6 +80,7 @@ func Collect(ctx context.Context, d *read.Dir, name string) (*Data, error) {
 	data.Findings = append(data.Findings, warnings[:min(len(warnings), maxFindings-len(data.Findings))]...)
 	data.store = d.Store
 	data.store.Dir = cmp.Or(d.Store.Dir, name)
+	all.Loses = data.Check.Loss.Possible()
 	data.todo = all.Problems(data.store)
 	figures, err := stat.Run(ctx, d, stat.Options{}, func(f finding.Finding) {
 		if f.Kind == finding.Unreadable {

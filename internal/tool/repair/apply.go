@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -198,6 +199,11 @@ func (j *Journal) undo(fsys mappedfile.FS, force bool) error {
 		}
 		if err := j.revertStep(fsys, s); err != nil {
 			return fmt.Errorf("undo of step %d, %s %s: %w", i, s.Op, s.File, err)
+		}
+	}
+	for _, dir := range slices.Backward(j.NewFolders) {
+		if _, err := fsys.ReadDir(dir); err == nil {
+			_ = fsys.Remove(dir) // it stays if the store has put a file there since
 		}
 	}
 	return j.save(fsys, Undone)

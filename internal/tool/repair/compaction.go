@@ -64,7 +64,7 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 
 func (p *plan) replaceCompacted(q audit.RewrittenQueue, made mappedfile.FS, scratch string) {
 	for _, l := range q.Lost {
-		p.lost = append(p.lost, Lost{q.Topic, q.QueueID, l.From, l.To, l.NextReadable})
+		p.lost = append(p.lost, Lost{Topic: q.Topic, QueueID: q.QueueID, From: l.From, To: l.To, NextReadable: l.NextReadable})
 	}
 	var placed []Step
 	for _, folder := range archive.Folders(q.Name) {

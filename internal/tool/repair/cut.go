@@ -71,7 +71,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 
 // firstDamage returns the physical offset of the first damage in the log.
 func (p *plan) firstDamage(ctx context.Context) (int64, error) {
-	damage, err := p.findDamage(ctx, nil)
+	damage, err := p.findDamage(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -91,10 +91,12 @@ func (p *plan) firstDamage(ctx context.Context) (int64, error) {
 	return damage[0].From, nil
 }
 
-// findDamage returns the damaged ranges of the log, in order. It fills stats, which may be nil.
-func (r *Repair) findDamage(ctx context.Context, stats *check.Stats) ([]finding.Finding, error) {
+// findDamage returns the damaged ranges of the log, in order. It sets checked.
+func (p *plan) findDamage(ctx context.Context) ([]finding.Finding, error) {
 	var found []finding.Finding
-	for f, err := range check.Run(ctx, r.dir, check.Options{Max: -1, Stats: stats}) {
+	stats := &check.Stats{}
+	p.checked = &stats.Loss
+	for f, err := range check.Run(ctx, p.dir, check.Options{Max: -1, Stats: stats}) {
 		if err != nil {
 			return nil, err
 		}
@@ -143,6 +145,8 @@ type plan struct {
 	lost            []Lost
 	lostPrepared    []int64
 	takenBack, gone []string
+	actions         []string
+	checked         *check.Loss             // before the repair, if it has run a check
 	incomplete      []batchlog.Span         // atomic batches that lack records; only Skip fills it
 	offsets         *config.ConsumerOffsets // as the steps leave them; only Cut fills it
 	logEnd          *int64                  // only Cut fills it

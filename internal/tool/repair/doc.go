@@ -8,6 +8,8 @@
 //	defer r.Close()
 //	journal, err := r.Skip(ctx) // r.Undo() restores every byte
 //
+// [Repair.All] does what a check has found, and calls the other repairs on a draft of the store.
+//
 // All steps of a repair are planned first: overwrite bytes, move a file aside, add a file, resize a file. Each repair has a
 // journal folder, lost+found/repair.<number>:
 //

@@ -43,6 +43,7 @@ func (r *Repair) Drop(ctx context.Context) (*Journal, error) {
 		return nil, err
 	}
 	stats := &check.Stats{}
+	p.checked = &stats.Loss
 	type place struct {
 		file   string
 		offset int64

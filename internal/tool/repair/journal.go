@@ -11,9 +11,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -65,25 +67,22 @@ type Step struct {
 }
 
 // Lost is a range of queue offsets whose messages a repair gave up.
-type Lost struct {
-	Topic   string `json:"topic"`
-	QueueID int32  `json:"queueId"`
-	From    int64  `json:"fromOffset"` // the first queue offset
-	To      int64  `json:"toOffset"`   // the last one
-	// NextReadable is the offset of the next message that is left, or else the offset after the queue's former end.
-	NextReadable int64 `json:"nextReadable"`
-}
+type Lost = verdict.Range
 
 // Journal records one repair.
 type Journal struct {
 	Number int    `json:"number"`
-	Kind   string `json:"kind"` // cut, skip, drop, restore, compaction, swap
+	Kind   string `json:"kind"` // all, cut, skip, drop, restore, compaction, swap
 	State  State  `json:"state"`
 	// Note is a hash of the store's marker while the steps run. It shows whether the store was opened for writing since.
 	Note string `json:"note,omitempty"`
 	// LogEnd is the physical offset at which a cut ends the log. It outranks the end in that marker.
 	LogEnd *int64 `json:"logEnd,omitempty"`
 	Steps  []Step `json:"steps"`
+	// Actions describes what the steps of [Repair.All] achieve.
+	Actions []string `json:"actions,omitempty"`
+	// NewFolders lists the folders that the steps create, so that an undo can remove them.
+	NewFolders []string `json:"newFolders,omitempty"`
 	// Lost lists the messages that the repair gives up, by topic, queue and offset.
 	Lost []Lost `json:"lost,omitempty"`
 	// LostPrepared lists the physical offsets of the prepared messages of 3.1 that were lost while their transactions were open.
@@ -96,6 +95,9 @@ type Journal struct {
 	After string `json:"after,omitempty"`
 	// Next tells the operator what to do next. In its commands, DIR stands for the store and NEW for a new directory.
 	Next string `json:"next,omitempty"`
+
+	// Checked is the loss that a check has found before the repair, or nil. It is not saved.
+	Checked *check.Loss `json:"-"`
 
 	keepDir string // the parent of Dir; "" means lost+found
 }
@@ -150,6 +152,9 @@ func readJournal(fsys mappedfile.FS, name string) (j *Journal, err error) {
 	j = &Journal{}
 	if err := json.Unmarshal(b, j); err != nil {
 		return nil, &mappedfile.CorruptError{File: name, Err: err}
+	}
+	if i := slices.IndexFunc(j.NewFolders, func(dir string) bool { return !fs.ValidPath(dir) }); i >= 0 {
+		return nil, &mappedfile.CorruptError{File: name, Err: fmt.Errorf("%q is not a path inside the store", j.NewFolders[i])}
 	}
 	for i := range j.Steps {
 		if err := j.Steps[i].check(); err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -16,8 +17,9 @@ type obstacles struct {
 	lists map[string]error       // the result of listing each folder
 }
 
-// checkObstacles returns an error if something is in the way of a file that the steps place.
-func checkObstacles(fsys mappedfile.FS, steps []Step) error {
+// checkObstacles returns an error if something is in the way of a file that the steps place. Otherwise it returns the folders
+// that those files lack, sorted.
+func checkObstacles(fsys mappedfile.FS, steps []Step) (newFolders []string, _ error) {
 	o := obstacles{fsys, make(map[string]fs.FileMode), make(map[string]error)}
 	moved := make(map[string]bool)
 	for _, s := range steps {
@@ -26,10 +28,19 @@ func checkObstacles(fsys mappedfile.FS, steps []Step) error {
 			continue
 		}
 		if err := o.check(s.File, moved[s.File]); err != nil {
-			return err
+			return nil, err
+		}
+		for dir := path.Dir(s.File); dir != "." && !o.has(dir); dir = path.Dir(dir) {
+			newFolders = append(newFolders, dir)
 		}
 	}
-	return nil
+	slices.Sort(newFolders)
+	return slices.Compact(newFolders), nil
+}
+
+func (o obstacles) has(name string) bool {
+	_, there := o.kinds[name]
+	return there
 }
 
 // check examines a path from the top. With moved, an earlier step takes the file itself away.

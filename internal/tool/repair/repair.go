@@ -119,6 +119,17 @@ func (r *Repair) planByLog(ctx context.Context) (*plan, error) {
 	return &plan{Repair: r, segs: segs, segmentSize: size}, err
 }
 
+// checkFinished returns an error that matches ErrUnfinished after an interrupted repair.
+func (r *Repair) checkFinished() error {
+	all, _, err := readJournals(r.fsys)
+	for _, j := range all {
+		if j.State == Begun || j.State == Undoing {
+			return fmt.Errorf("%s: %w", j.Dir(), ErrUnfinished)
+		}
+	}
+	return err
+}
+
 // run journals and applies the steps, unless the planning has failed. It returns ErrUnfinished after an interrupted repair,
 // and ErrNothing without steps.
 func (p *plan) run(ctx context.Context, kind, next string) (*Journal, error) {
@@ -126,22 +137,22 @@ func (p *plan) run(ctx context.Context, kind, next string) (*Journal, error) {
 		return nil, p.err
 	}
 	r, steps := p.Repair, p.steps
-	all, number, err := readJournals(r.fsys)
-	if err != nil {
+	if err := r.checkFinished(); err != nil {
 		return nil, err
 	}
-	for _, j := range all {
-		if j.State == Begun || j.State == Undoing {
-			return nil, fmt.Errorf("%s: %w", j.Dir(), ErrUnfinished)
-		}
+	_, number, err := readJournals(r.fsys)
+	if err != nil {
+		return nil, err
 	}
 	if len(steps) == 0 {
 		return nil, ErrNothing
 	}
-	if err := checkObstacles(r.fsys, steps); err != nil {
+	newFolders, err := checkObstacles(r.fsys, steps)
+	if err != nil {
 		return nil, err
 	}
 	j := &Journal{Number: number, Kind: kind, Steps: steps, Lost: p.lost, LostPrepared: p.lostPrepared, TakenBack: p.takenBack, Gone: p.gone, Next: next}
+	j.Actions, j.NewFolders, j.Checked = p.actions, newFolders, p.checked
 	j.LogEnd, j.keepDir = p.logEnd, derive.KeepDir(r.fsys)
 	if r.DryRun || r.dry {
 		return j, nil

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -31,8 +30,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	var checked check.Stats
-	damage, err := r.findDamage(ctx, &checked)
+	damage, err := p.findDamage(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,8 +74,8 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		p.moveAside(derive.CheckpointFile, "the next opening then finds the commits that have lost their op messages")
 	}
 	if len(damaged) > 0 {
-		p.addUnitless(checked.Loss)
-		p.signLostJobs(len(checked.Loss.Unknown) > 0)
+		p.addUnitless()
+		p.signLostJobs(len(p.checked.Unknown) > 0)
 		p.dropTimerCache()
 		p.markUnclean()
 	}
@@ -113,8 +111,8 @@ func (p *plan) skipUnits(ctx context.Context, damaged []finding.Finding) error {
 }
 
 // addUnitless adds the destroyed messages that have lost their units too, so that the journal names the same ones as a check.
-func (p *plan) addUnitless(loss check.Loss) {
-	for _, topic := range loss.Topics {
+func (p *plan) addUnitless() {
+	for _, topic := range p.checked.Topics {
 		for _, r := range topic.Ranges {
 			if r.NoUnits {
 				p.lost = append(p.lost, Lost{Topic: topic.Topic, QueueID: r.QueueID, From: r.From, To: r.To, NextReadable: r.To + 1})

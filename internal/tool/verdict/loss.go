@@ -34,11 +34,8 @@ type totals struct {
 }
 
 func totalsOf(l *check.Loss) totals {
-	t := totals{Loss: l}
+	t := totals{Loss: l, destroyed: Count(l).Messages}
 	for _, topic := range l.Topics {
-		if names.CountsInTotal(topic.Topic) {
-			t.destroyed += topic.Destroyed
-		}
 		if names.Added(topic.Topic) {
 			t.bookkeeping += topic.Destroyed
 		} else {
@@ -81,8 +78,8 @@ func (t totals) lines() (all []Line) {
 	}
 	add(t.destroyed > 0, Line{
 		"destroyed", finding.Error, messages(t.destroyed, len(t.Unknown) > 0) + ", for which this store has no good record",
-		append(t.byTopic(func(l check.TopicLoss) int64 { return l.Destroyed }, rangesOf),
-			t.byGroup(func(g check.GroupLoss) int64 { return g.Destroyed })...),
+		slices.Concat(t.byTopic(func(l check.TopicLoss) int64 { return l.Destroyed }, rangesOf), t.prepared(),
+			t.byGroup(func(g check.GroupLoss) int64 { return g.Destroyed })),
 	})
 	add(t.bookkeeping > 0, Line{
 		"destroyed", finding.Error,
@@ -106,6 +103,21 @@ func (t totals) lines() (all []Line) {
 		t.byGroup(func(g check.GroupLoss) int64 { return g.Deleted }),
 	})
 	return all
+}
+
+// prepared returns the line about the destroyed messages of open transactions, if there are any.
+func (t totals) prepared() []string {
+	if len(t.Prepared) == 0 {
+		return nil
+	}
+	var places []string
+	for _, at := range t.Prepared[:min(len(t.Prepared), maxRanges)] {
+		places = append(places, fmt.Sprint(at))
+	}
+	if len(t.Prepared) > maxRanges {
+		places = append(places, "and later")
+	}
+	return []string{fmt.Sprintf("prepared messages of open transactions: %d (at %s)", len(t.Prepared), strings.Join(places, ", "))}
 }
 
 // detail is a line about one topic or group.

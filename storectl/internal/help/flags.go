@@ -43,7 +43,7 @@ var commonFlags = map[string]string{
 	"expire":  "older-than max-bytes dry-run",
 	"rebuild": "to topic queue",
 	"recover": "on-damage count",
-	"repair":  "dry-run list undo finish force",
+	"repair":  "accept-loss dry-run list undo finish force",
 	"swap":    "from dry-run",
 
 	"bench":   "case list for sync like html each",

@@ -9,8 +9,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
-	"github.com/rocketstore/rocketstore/internal/format/kept"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -22,15 +22,12 @@ type Outcome struct {
 	Believed            int64                `json:"believed"` // bytes at the start of the log that were not read
 	Replayed            int64                `json:"replayed"` // records
 	Queues              map[string]*QueueRow `json:"queues"`
-	Lost                []LostRow            `json:"lost,omitempty"`
 	Warnings            []WarningRow         `json:"warnings"`
 	Messages            *int64               `json:"messages,omitempty"`            // with --count
 	OpenTransactions    []int64              `json:"openTransactions"`              // physical offsets
 	NextStateTableIndex *int64               `json:"nextStateTableIndex,omitempty"` // 3.1
 	RedoLogUnits        *int64               `json:"redoLogUnits,omitempty"`        // 3.1
 	Error               *WarningRow          `json:"error"`
-
-	lackedUnits bool
 }
 
 // QueueRow holds the bounds of a queue.
@@ -43,18 +40,28 @@ type QueueRow struct {
 // Recover opens and closes the store. A refusal is part of the outcome, not an error.
 func Recover(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options, count bool) (*Outcome, error) {
 	out := &Outcome{Open: "ok", Queues: map[string]*QueueRow{}, Warnings: []WarningRow{}, OpenTransactions: []int64{}}
-	s, err := stores.Open(ctx, a, dir, o)
+	var x *verdict.Examined
+	err := stores.CheckUnused(a, dir, o)
+	if err == nil {
+		if p, err := foresee(ctx, a, dir, *o); err == nil { // else opening reports the error, or creates the store
+			x = examineIfFaulty(ctx, a, dir, o, p) // now, because recovery removes the traces of a loss
+		}
+	}
+	var s *rocketstore.Store
+	if err == nil {
+		s, err = stores.OpenAsGuest(ctx, a, dir, o)
+	}
 	if err != nil && !stores.IsRefusal(err) {
 		return nil, err
 	}
 	if err != nil {
 		out.Open, out.Error = "refuse", Refusal(a, err)
+		out.count(x, recovery.Refuse)
 		return out, nil
 	}
 	out.report(s.Report(), a.Store())
-	if slices.ContainsFunc(out.Warnings, isOfLostKeptFile) {
-		out.Lost = append(lostKept((*assembly.Store)(s).Kept()), out.Lost...)
-	}
+	out.count(x, o.Recovery.OnDamage)
+	remarkOnUnread(a, x, out.LogStart+out.Believed)
 	err = out.content(ctx, s, count)
 	return out, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 }
@@ -62,29 +69,18 @@ func Recover(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options
 func (out *Outcome) report(r *recovery.Report, store remedy.Store) {
 	out.Unclean, out.Start, out.Reason = r.Unclean, r.Start, r.Reason
 	out.LogStart, out.LogEnd, out.CutBytes, out.Replayed = r.LogStart, r.LogEnd, r.CutBytes, r.Dispatched
-	out.Believed, out.lackedUnits = unseen(r), r.LackedUnits
+	out.Believed = unseen(r)
 	if r.TruncatedAt >= 0 {
 		out.TruncatedAt = &r.TruncatedAt
 	}
 	for _, w := range r.Warnings {
 		out.Warnings = append(out.Warnings, WarningRow{w.Kind, w.File, w.Offset, w.From, w.To, store.Fill(w.Text)})
 	}
+	var lost []verdict.Range
 	for _, l := range r.Lost {
-		out.Lost = append(out.Lost, LostRow{l.Topic, l.QueueID, l.From, l.To, l.NextReadable})
+		lost = append(lost, verdict.Range(l))
 	}
-}
-
-// lostKept returns the runs of kept messages whose file is missing or has lost their rows.
-func lostKept(shelf *kept.Shelf) (lost []LostRow) {
-	list := shelf.List()
-	for _, q := range list.SortedQueues() {
-		for _, run := range list.Queues[q].Runs {
-			if _, err := shelf.Unit(q, run.From); err != nil {
-				lost = append(lost, LostRow{q.Topic, q.ID, run.From, run.To - 1, run.To})
-			}
-		}
-	}
-	return lost
+	out.Lost = out.With(lost, nil)
 }
 
 // content adds queues and open transactions and, if count is set, the number of readable messages.
@@ -133,6 +129,7 @@ const screenLines = 40
 // PrintOutcome prints what recovery did as text.
 func PrintOutcome(a *cli.App, out *Outcome) {
 	if out.Error != nil {
+		PrintLost(a, "lost", out.Lost, false)
 		a.Labeled("refused", "%s", out.Error.Text)
 		return
 	}
@@ -149,7 +146,7 @@ func PrintOutcome(a *cli.App, out *Outcome) {
 		a.Labeled("messages", "%d", *out.Messages)
 	}
 	a.Labeled("open", "%d transactions", len(out.OpenTransactions))
-	defer printLosses(a, out.Lost, out.Believed, out.lackedUnits)
+	defer PrintLost(a, "lost", out.Lost, false)
 	if len(out.Queues) <= screenLines {
 		printWarnings(a, out.Warnings)
 	} else {

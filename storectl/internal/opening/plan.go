@@ -1,10 +1,13 @@
 package opening
 
 import (
+	"context"
 	"time"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
 // Plan is what plan prints as JSON.
@@ -14,12 +17,9 @@ type Plan struct {
 	Records    int64        `json:"records"`  // checked
 	Believed   int64        `json:"believed"` // bytes at the start of the log that opening does not read
 	Changes    []ChangeRow  `json:"changes"`
-	Lost       []LostRow    `json:"lost,omitempty"`
 	Warnings   []WarningRow `json:"warnings"`
 	EstimateMs int64        `json:"estimateMs"` // how long opening takes
 	Error      *WarningRow  `json:"error"`
-
-	lackedUnits bool
 }
 
 // ChangeRow is a file that opening would change.
@@ -28,8 +28,32 @@ type ChangeRow struct {
 	What string `json:"what"`
 }
 
-// PlanOf converts the results of rocketstore.Plan. err must be nil or a refusal.
-func PlanOf(a *cli.App, d *recovery.Decision, changes []recovery.Change, err error) *Plan {
+// Foresee returns what opening a store would do. A refusal is part of the plan, not an error.
+func Foresee(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options) (*Plan, error) {
+	p, err := foresee(ctx, a, dir, *o)
+	if err != nil {
+		return nil, err
+	}
+	x := examineIfFaulty(ctx, a, dir, o, p)
+	p.count(x, o.Recovery.OnDamage)
+	remarkOnUnread(a, x, p.LogStart+p.Believed)
+	return p, ctx.Err()
+}
+
+// foresee is Foresee with only the loss that opening sees.
+func foresee(ctx context.Context, a *cli.App, dir string, o rocketstore.Options) (*Plan, error) {
+	bar := cli.WatchRecovery(a, &o)
+	o.TieredDir = a.Tiered
+	d, changes, err := rocketstore.Plan(ctx, dir, &o)
+	bar.Clear()
+	if err != nil && !stores.IsRefusal(err) {
+		return nil, err
+	}
+	return planOf(a, d, changes, err), nil
+}
+
+// planOf converts the results of rocketstore.Plan. err must be nil or a refusal.
+func planOf(a *cli.App, d *recovery.Decision, changes []recovery.Change, err error) *Plan {
 	p := &Plan{Open: "ok", Changes: []ChangeRow{}, Warnings: []WarningRow{}}
 	if err != nil {
 		p.Open, p.Error = "refuse", Refusal(a, err)
@@ -38,7 +62,7 @@ func PlanOf(a *cli.App, d *recovery.Decision, changes []recovery.Change, err err
 	var out Outcome
 	out.report(&d.Report, a.Store())
 	p.Unclean, p.Start, p.Reason, p.LogStart, p.LogEnd = d.Unclean, d.Start, d.Reason, d.LogStart, d.LogEnd
-	p.Believed, p.lackedUnits = unseen(&d.Report), d.LackedUnits
+	p.Believed = unseen(&d.Report)
 	p.Records, p.Lost, p.Warnings = d.Records, out.Lost, append(p.Warnings, out.Warnings...)
 	if d.Refused != nil { // nothing is cut or changed
 		p.Open, p.Error = "refuse", Refusal(a, d.Refused)
@@ -71,6 +95,7 @@ func estimate(d *recovery.Decision) time.Duration {
 // PrintPlan prints a plan as text.
 func PrintPlan(a *cli.App, p *Plan) {
 	if p.Reason == "" { // refused before the log was read
+		PrintLost(a, "lost", p.Lost, false)
 		a.Labeled("refused", "%s", p.Error.Text)
 		return
 	}
@@ -86,7 +111,7 @@ func PrintPlan(a *cli.App, p *Plan) {
 	for _, c := range p.Changes {
 		a.Labeled("change", "%s: %s", c.File, c.What)
 	}
-	printLosses(a, p.Lost, p.Believed, p.lackedUnits)
+	PrintLost(a, "lost", p.Lost, false)
 	printWarnings(a, p.Warnings)
 	if p.Error != nil {
 		a.Labeled("refused", "%s", p.Error.Text)

@@ -3,14 +3,11 @@ package opening
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/text/kinds"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -26,15 +23,7 @@ type Verdict struct {
 	LogEnd      int64  `json:"logEnd"`
 	TruncatedAt *int64 `json:"truncatedAt"` // null: nothing is cut
 	CutBytes    int64  `json:"cutBytes"`
-}
-
-// LostRow is an inclusive range of queue offsets whose messages are lost.
-type LostRow struct {
-	Topic        string `json:"topic"`
-	QueueID      int32  `json:"queueId"`
-	FromOffset   int64  `json:"fromOffset"`
-	ToOffset     int64  `json:"toOffset"`
-	NextReadable int64  `json:"nextReadable"`
+	verdict.Lost
 }
 
 // WarningRow is a warning of recovery, or its reason to refuse a store.
@@ -46,16 +35,6 @@ type WarningRow struct {
 	ToOffset   int64  `json:"toOffset,omitempty"`
 	Text       string `json:"text"`
 }
-
-// LostUnasked reports whether messages were lost other than by an --on-damage choice.
-func LostUnasked(lost []LostRow, warnings []WarningRow) bool {
-	missing := len(lost) > 0 || slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Missing && w.File == derive.CommitLogDir })
-	asked := slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.Cut || w.Kind == kinds.Skipped })
-	unknown := slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == kinds.DelayUnknown })
-	return missing && !asked || unknown || slices.ContainsFunc(warnings, isOfLostKeptFile)
-}
-
-func isOfLostKeptFile(w WarningRow) bool { return w.Kind == kinds.Missing && layout.IsKept(w.File) }
 
 // Refusal describes why a store does not open, with the way out.
 func Refusal(a *cli.App, err error) *WarningRow {
@@ -99,71 +78,12 @@ func believed(a *cli.App, from, bytes int64, unclean bool) string {
 		"%s reads everything", from, from+bytes, why, remedy.Run("check").TextFor(a.Store()))
 }
 
-// RemarkOnUnread says that a choice about damage has no effect on the bytes that opening does not read.
-func RemarkOnUnread(a *cli.App, choice recovery.OnDamage, unread int64) {
-	if choice == recovery.Refuse || unread == 0 {
-		return
-	}
-	repair := remedy.Run("repair", "cut")
-	if choice == recovery.Skip {
-		repair = remedy.Run("repair", "skip")
-	}
-	a.Remark(fmt.Sprintf("--on-damage does not reach the first %d bytes of the log, which opening does not read; for damage there, run %s",
-		unread, repair.TextFor(a.Store())))
-}
-
 func printLastStop(a *cli.App, unclean bool) {
 	stop := "clean"
 	if unclean {
 		stop = "unclean"
 	}
 	a.Labeled("last stop", "%s", stop)
-}
-
-// PrintLost prints one line for each range of lost messages.
-func PrintLost(a *cli.App, label string, lost []LostRow) {
-	for _, l := range lost {
-		a.Labeled(label, "%s/%d: %s, the next one is %d", l.Topic, l.QueueID, OffsetsOf(l.FromOffset, l.ToOffset), l.NextReadable)
-	}
-}
-
-// PrintTotal prints how many messages the ranges hold, as check counts them. A single message needs no sum.
-func PrintTotal(a *cli.App, label string, lost []LostRow) {
-	printSum(a, label, lost, "%d messages in all")
-}
-
-func printSum(a *cli.App, label string, lost []LostRow, format string) {
-	total := int64(0)
-	for _, l := range lost {
-		if names.CountsInTotal(l.Topic) {
-			total += l.ToOffset - l.FromOffset + 1
-		}
-	}
-	if total > 1 {
-		a.Labeled(label, format, total)
-	}
-}
-
-// OffsetsOf formats an inclusive range of queue offsets.
-func OffsetsOf(from, to int64) string {
-	if from == to {
-		return fmt.Sprintf("queue offset %d", from)
-	}
-	return fmt.Sprintf("queue offsets %d to %d", from, to)
-}
-
-// printLosses prints what an opening loses, and the sum. The sum is complete only if the opening has read the whole log,
-// and the queues had all their units.
-func printLosses(a *cli.App, lost []LostRow, unread int64, lackedUnits bool) {
-	PrintLost(a, "lost", lost)
-	switch {
-	case unread > 0:
-		printSum(a, "lost", lost, "at least %d messages; the believed part of the log may hide more")
-	case lackedUnits:
-		printSum(a, "lost", lost, "at least %d messages; the queues lacked units, so they may not show all")
-	default:
-		PrintTotal(a, "lost", lost)
-	}
 }
 
 func printWarnings(a *cli.App, warnings []WarningRow) {

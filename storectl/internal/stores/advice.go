@@ -12,6 +12,14 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
+// ForAdvice describes a store for the commands that a verdict recommends.
+func ForAdvice(a *cli.App, dir string, logDirs []string) remedy.Store {
+	store := a.Store()
+	store.Dir, store.LogDirs = dir, logDirs
+	store.GuessSizes = func() map[string]int64 { return guessSizes(a.Verb.Context(), dir, logDirs) }
+	return store
+}
+
 // guessSizes returns the sizes that recover needs because files were cut short and nothing shows their size.
 func guessSizes(ctx context.Context, dir string, logDirs []string) map[string]int64 {
 	o := &rocketstore.Options{LogDirs: logDirs, Recovery: recovery.Options{OnDamage: recovery.Skip}}

@@ -91,9 +91,8 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*read.Dir) error) error
 	if err := CheckTiered(a); err != nil {
 		return err
 	}
-	store := a.Store()
-	store.Dir, store.LogDirs, store.Archive, store.Reading = name, r.LogDirs, info.Mode().IsRegular(), true
-	store.GuessSizes = func() map[string]int64 { return guessSizes(a.Verb.Context(), name, r.LogDirs) }
+	store := ForAdvice(a, name, r.LogDirs)
+	store.Archive, store.Reading = info.Mode().IsRegular(), true
 	logs, err := r.Logs(name)
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok { // print it now, because a verb may read several stores
 		err = &mappedfile.CorruptError{File: c.File, Offset: c.Offset, Err: errors.New(store.ErrorText(c.Err))}

@@ -112,20 +112,19 @@ func beginsInLog(ctx context.Context, d *read.Dir, from, since int64) bool {
 // warnOfOpened prints the warnings of an opening about messages that the store cannot show, or that a group would skip.
 // The reports of recover include them.
 func warnOfOpened(a *cli.App, r *recovery.Report, readOnly bool) {
-	recovers := a.Verb != nil && a.Verb.Name() == "recover"
 	for _, w := range r.Warnings {
 		text := w.Text
 		if w.Refused != nil {
 			text = w.Refused.TextFor(a.Store())
 		}
 		switch {
-		case w.Kind == kinds.NotRead && !recovers:
+		case w.Kind == kinds.NotRead:
 			WarnOfPart(a, w.File, w.Text)
 		case w.Kind == kinds.Missing && readOnly && !r.Unclean:
 			a.Finding(finding.Finding{Kind: kinds.Missing, Severity: finding.Error, File: w.File, Text: text})
 		case w.Kind == kinds.EmptyLog && readOnly:
 			a.Finding(finding.Finding{Kind: finding.EmptyLog, Severity: finding.Error, File: w.File, Text: text})
-		case readOnly || recovers:
+		case readOnly:
 		case w.Kind == kinds.OffsetPastEnd, w.Kind == kinds.Missing: // the next opening may find no trace of these
 			a.Remark("warning: " + text)
 		}

@@ -71,16 +71,21 @@ func Open(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options) (
 			return nil, err
 		}
 	}
-	o.Wiring.Guest, o.Wiring.NoFirstKeptFile = true, true
-	o.TieredDir = cmp.Or(o.TieredDir, a.Tiered)
-	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) // the verbs report in their own words
-	bar := cli.WatchRecovery(a, o)
-	s, err := rocketstore.OpenContext(ctx, dir, o)
-	bar.Clear()
+	s, err := OpenAsGuest(ctx, a, dir, o)
 	if err == nil {
 		warnOfOpened(a, s.Report(), o.ReadOnly)
 	}
 	return s, err
+}
+
+// OpenAsGuest is [Open] for a verb that knows the store to be unused, and reports the warnings itself.
+func OpenAsGuest(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options) (*rocketstore.Store, error) {
+	o.Wiring.Guest, o.Wiring.NoFirstKeptFile = true, true
+	o.TieredDir = cmp.Or(o.TieredDir, a.Tiered)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) // the verbs report in their own words
+	bar := cli.WatchRecovery(a, o)
+	defer bar.Clear()
+	return rocketstore.OpenContext(ctx, dir, o)
 }
 
 // AddChoices adds the flags that override a refusal to open a store.

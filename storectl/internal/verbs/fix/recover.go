@@ -23,8 +23,9 @@ clean stop, or is only partly there. Then choose, after a preview with plan and 
   --on-damage cut-and-keep  end the log before the damage
 
 Both save the removed bytes in lost+found, and both accept that messages are missing.
-The output ends with the messages that are lost, by topic, queue and queue offset.
-The exit status is 1 if the store was refused or messages are missing, and otherwise 0.`,
+The output ends with the messages that are lost, by topic, queue and queue offset. To count them, recover
+checks the whole store if it meets a fault. Unlike "storectl repair DIR", it cannot be undone.
+The exit status is 1 if the store was refused or messages are lost, and otherwise 0.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			w.Options.HoldDelayed = true
@@ -32,10 +33,9 @@ The exit status is 1 if the store was refused or messages are missing, and other
 			if err != nil {
 				return err
 			}
-			if out.Error != nil || opening.LostUnasked(out.Lost, out.Warnings) {
+			if out.Error != nil || opening.HasLoss(out.Lost, out.Warnings) {
 				a.Raise(cli.StatusFindings)
 			}
-			opening.RemarkOnUnread(a, w.Options.Recovery.OnDamage, out.Believed)
 			if a.JSON {
 				return a.Line(out)
 			}

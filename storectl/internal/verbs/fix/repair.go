@@ -13,20 +13,23 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
+	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/opening"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
 func repairVerb(a *cli.App) *cobra.Command {
-	var undo, finish, list, dry, force bool
-	var logDirs []string
+	var undo, finish, list, dry, force, acceptLoss bool
+	var w stores.Writing
 	kinds := []string{"cut", "skip", "drop", "restore", "compaction"}
 	cmd := &cobra.Command{
-		Use:   "repair DIR cut [OFFSET] | skip | drop | restore | compaction | --undo | --finish | --list",
+		Use:   "repair DIR [cut [OFFSET] | skip | drop | restore | compaction | --undo | --finish | --list]",
 		Short: "Repair a store, with a journal for undoing the repair",
 		Long: `Repair a store that no broker or other writer has open.
+
+Without a kind, repair does all the steps that check finds, recovers the store, and checks it again. It changes
+nothing if messages are lost, or may be, unless it has --accept-loss. A kind does only one step:
 
   skip          skip damage in the middle of the log, so that later records can be read
   cut [OFFSET]  end the log at the first damage, or at the record boundary OFFSET, and drop what points past it
@@ -37,7 +40,8 @@ func repairVerb(a *cli.App) *cobra.Command {
 Everything that a repair removes or overwrites is first saved in a journal, lost+found/repair.<number>.
 --undo restores it, --finish completes an interrupted repair, and --dry-run only prints the steps.
 The output ends with the messages that are lost, by topic, queue and queue offset. It also lists the trims,
-deletions of topics and values that the repair takes back.
+deletions of topics and values that the repair takes back. The exit status is 1 if messages are lost.
+Without a kind, it is also 1 if the store is not healthy in the end.
 
 Undo comes before recover: once the store was opened for writing, --undo needs --force, and queues, index
 and transactions must then be rebuilt.`,
@@ -51,18 +55,23 @@ and transactions must then be rebuilt.`,
 				}
 			}
 			switch {
-			case modes != 1:
-				return errors.New("want one of cut, skip, drop, restore, compaction, --undo, --finish, --list")
+			case modes > 1:
+				return errors.New("want at most one of cut, skip, drop, restore, compaction, --undo, --finish, --list")
+			case acceptLoss && modes > 0:
+				return errors.New("--accept-loss goes with a repair without a kind")
 			case len(args) > 1 && !slices.Contains(kinds, args[1]):
 				return fmt.Errorf("%q: want %s", args[1], strings.Join(kinds, ", "))
 			case force && !undo:
 				return errors.New("--force goes with --undo")
-			case dry && len(args) < 2:
-				return errors.New("--dry-run goes with cut, skip, drop, restore and compaction")
+			case dry && (undo || finish || list):
+				return errors.New("--dry-run does not go with --undo, --finish and --list")
 			case len(args) == 3 && args[1] != "cut":
 				return fmt.Errorf("%s takes no offset", args[1])
 			}
-			return repairing(cmd.Context(), a, args[0], logDirs, dry || list, func(r *repair.Repair) (*repair.Journal, error) {
+			if modes == 0 {
+				return wholeRepair{a, args[0], &w.Options, dry, acceptLoss}.run(cmd.Context())
+			}
+			return repairing(cmd.Context(), a, args[0], w.Options.LogDirs, dry || list, func(r *repair.Repair) (*repair.Journal, error) {
 				switch {
 				case undo:
 					r.Force = force
@@ -76,8 +85,9 @@ and transactions must then be rebuilt.`,
 			})
 		},
 	}
-	flags.AddLogDirs(cmd, &logDirs)
+	w.AddTo(cmd)
 	f := cmd.Flags()
+	f.BoolVar(&acceptLoss, "accept-loss", false, "repair the store even if that gives up messages")
 	f.BoolVar(&undo, "undo", false, "undo the last repair")
 	f.BoolVar(&force, "force", false, "with --undo: even if the store was opened for writing after the repair")
 	f.BoolVar(&finish, "finish", false, "complete an interrupted repair")
@@ -118,7 +128,7 @@ func repairing(ctx context.Context, a *cli.App, dir string, logDirs []string, dr
 			err = nil
 		}
 		if err != nil && j != nil && !errors.Is(err, repair.ErrNothing) {
-			return remedy.Errorf("%w; the store is partly changed: remove the cause, then run %v", err, remedy.FinishOrUndo())
+			return partlyChanged(err)
 		}
 		if err != nil || j == nil {
 			return stores.WithRepairAdvice(err)
@@ -128,10 +138,34 @@ func repairing(ctx context.Context, a *cli.App, dir string, logDirs []string, dr
 	})
 }
 
+// partlyChanged adds the way out to the error of a repair that has begun.
+func partlyChanged(err error) error {
+	return remedy.Errorf("%w; the store is partly changed: remove the cause, then run %v", err, remedy.FinishOrUndo())
+}
+
+// lossOf returns what a check has found destroyed before a repair, and what the repair gives up besides.
+func lossOf(j *repair.Journal) (lost verdict.Lost) {
+	if j.Checked != nil {
+		lost = verdict.Count(j.Checked).WithNextOf(j.Lost)
+	}
+	if j.Checked == nil || j.Kind == "cut" {
+		lost = lost.With(j.Lost, j.LostPrepared)
+	}
+	return lost
+}
+
 // printJournal prints what a repair did.
 func printJournal(a *cli.App, j *repair.Journal, dry bool) error {
+	lost := lossOf(j)
+	if lost.Any() && (dry || j.State == repair.Done) {
+		a.Raise(cli.StatusFindings)
+	}
 	if a.JSON {
-		return a.Line(j)
+		j.Lost, j.LostPrepared = lost.Ranges, lost.Prepared
+		return a.Line(struct {
+			*repair.Journal
+			Messages int64 `json:"lostMessages"`
+		}{j, lost.Messages})
 	}
 	t := a.Table(cli.Right("STEP", 4), cli.Right("DOES", 7), cli.Left("FILE", 60), cli.Right("OFFSET", 12), cli.Right("BYTES", 10), cli.Left("WHY", 0))
 	for i, s := range j.Steps {
@@ -143,34 +177,20 @@ func printJournal(a *cli.App, j *repair.Journal, dry bool) error {
 	}
 	if dry {
 		fmt.Fprintln(a.Out, "nothing was changed")
-		printGivenUp(a, "would lose", j)
+		printGivenUp(a, "would lose", j, lost)
 		return nil
 	}
 	fmt.Fprintf(a.Out, "%s: %s, journal in %s\n", j.Kind, j.State, j.Dir())
 	if j.State == repair.Done {
 		fmt.Fprintln(a.Out, "to do:", j.Next)
-		printGivenUp(a, "lost", j)
+		printGivenUp(a, "lost", j, lost)
 	}
 	return nil
 }
 
 // printGivenUp lists the messages that a repair loses.
-func printGivenUp(a *cli.App, label string, j *repair.Journal) {
-	var lost []opening.LostRow
-	for _, l := range j.Lost {
-		lost = append(lost, opening.LostRow{Topic: l.Topic, QueueID: l.QueueID, FromOffset: l.From, ToOffset: l.To, NextReadable: l.NextReadable})
-	}
-	if j.Kind == "cut" { // it leaves no next message, and new ones may take these offsets
-		for _, l := range lost {
-			a.Labeled(label, "%s/%d: %s", l.Topic, l.QueueID, opening.OffsetsOf(l.FromOffset, l.ToOffset))
-		}
-	} else {
-		opening.PrintLost(a, label, lost)
-	}
-	opening.PrintTotal(a, label, lost)
-	for _, at := range j.LostPrepared {
-		a.Labeled(label, "the prepared message at %d, whose transaction was open", at)
-	}
+func printGivenUp(a *cli.App, label string, j *repair.Journal, lost verdict.Lost) {
+	opening.PrintLost(a, label, lost, j.Kind == "cut")
 	for _, text := range j.TakenBack {
 		a.Labeled("takes back", "%s", text)
 	}

@@ -64,6 +64,7 @@ func worstFirst(x, y finding.Severity) int {
 
 // finish prints the verdict, the loss, the advice, the findings, and what was checked.
 func (o *checkOutput) finish(d *read.Dir, s *check.Stats, began time.Time) error {
+	o.summary.Loses = s.Loss.Possible()
 	problems := o.summary.Problems(d.Store)
 	v := verdict.Of(s, problems, o.a.Status() == cli.StatusTrouble, d.Store)
 	if o.a.JSON {
