@@ -72,8 +72,9 @@ func agreedAdvice(t *testing.T, dir string, faults []finding.Finding) (todo []st
 		if !slices.Contains(todo, p.Todo) {
 			todo = append(todo, p.Todo)
 		}
-		if !strings.HasPrefix(p.Todo, "follow the advice above") {
-			require.Contains(t, own, p.Todo)
+		isShared := strings.HasPrefix(p.Todo, "follow the advice above") || strings.Contains(p.Todo, "storectl repair")
+		if !isShared {
+			require.True(t, slices.ContainsFunc(own, func(text string) bool { return strings.HasPrefix(p.Todo, text) }), p.Todo)
 		}
 	}
 	for _, out := range []string{mustWork(t, "check", dir), html.UnescapeString(mustWork(t, "report", dir, "-o", "-"))} {
@@ -109,7 +110,7 @@ func heal(t *testing.T, dir, replica string) string {
 				}
 			}
 			for _, f := range faults {
-				if _, own := f.Advice(remedy.Store{}); (remedy.Store{Dir: dir}).Fill(own) == todo {
+				if _, own := f.Advice(remedy.Store{}); strings.HasPrefix(todo, remedy.Store{Dir: dir}.Fill(own)) {
 					doByHand(planted.New(t, dir), planted.New(t, replica), f.File, todo)
 				}
 			}
@@ -123,13 +124,11 @@ func doByHand(h, replica *planted.Harm, file, todo string) {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(todo, w) })
 	}
 	switch {
-	case says("move it out", "remove the file"):
+	case says("move it out"):
 		h.Remove(file)
 	case says("truncate -s 262144 "):
 		h.Cut(file, 262144)
 	case says("there is no copy"): // the commands were run instead
-	case says("restore the missing files"):
-		h.Write(planted.Log1, replica.Read(planted.Log1))
 	case says("restore the file", "another good copy", "set the offset"):
 		h.Write(file, replica.Read(file))
 	}

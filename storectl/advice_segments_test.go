@@ -52,8 +52,8 @@ func TestARenamedSegmentIsBroughtBackFirst(t *testing.T) {
 func TestACopyBesideItsSegmentIsOnlyAForeignFile(t *testing.T) {
 	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Write(planted.Log2+".bak", h.Read(planted.Log2)) })
-	require.Contains(t, firstAdvice(t, dir), "move it out")
-	mustWork(t, "recover", dir)
+	require.Equal(t, [][]string{{"repair", dir}}, commandsIn(t, mustWork(t, "check", dir)))
+	require.Regexp(t, "move aside "+planted.Log2+".bak\n(?s:.*)verdict +healthy", mustWork(t, "repair", dir))
 }
 
 func TestALongSegmentIsCutToSize(t *testing.T) {

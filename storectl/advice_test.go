@@ -189,7 +189,7 @@ func TestTheCommandsAfterAnInterruptedRebuildWork(t *testing.T) {
 	planted.New(t, made).Write(rebuild.SummaryFile, `{"unfinished":true}`)
 	_, _, errOut := call(t, "swap", dir, "--from", made)
 	commands := commandsIn(t, errOut)
-	require.Len(t, commands, 2)
+	require.Len(t, commands, 1)
 	for _, args := range commands {
 		mustWork(t, args...)
 	}
@@ -274,9 +274,9 @@ func TestAdviceNamesTheSegmentSizeIfTheOnlyLogFileWasCut(t *testing.T) {
 	for _, text := range []string{refused, adviceOfCheck(t, dir)[0].Todo} {
 		commands := commandsIn(t, text)
 		last := commands[len(commands)-1]
-		require.Equal(t, "recover", last[0])
-		last[0] = "plan" // decides the same, without padding the file to 1 GiB
-		mustWork(t, last...)
+		require.Contains(t, last, "--segment-size")
+		// Plan decides the same, without padding the file to 1 GiB.
+		mustWork(t, append([]string{"plan", dir, "--on-damage", "skip"}, last[slices.Index(last, "--segment-size"):]...)...)
 	}
 }
 

@@ -211,7 +211,7 @@ func TestCheckBeginsWithTheVerdictAndTheLoss(t *testing.T) {
 		}, cli.StatusFindings, []string{"not healthy: messages may be lost", "unknown +the log has lost its end.*"}},
 		"a queue is gone after a kill": {"rocketmq-4.9.7/abort", func(h *planted.Harm) { h.Remove("consumequeue/GoldenNormal") }, cli.StatusFindings, []string{
 			"not healthy: 194 messages are not reachable by queue, and none is destroyed", "not queued .*", " +topic GoldenNormal: 194",
-			" +group GoldenNormalGroup had not read 24 of them in GoldenNormal", "to do: +1. .*rebuild.*",
+			" +group GoldenNormalGroup had not read 24 of them in GoldenNormal", "to do: +1. .*repair.*",
 		}},
 		"the end of a queue is gone, and RocketMQ would not replay it": {"rocketmq-4.9.7/abort", func(h *planted.Harm) {
 			h.Remove("consumequeue/GoldenNormal/1/00000000000000001000")
@@ -221,7 +221,7 @@ func TestCheckBeginsWithTheVerdictAndTheLoss(t *testing.T) {
 			`not healthy: \d+ messages are not reachable by key, and none is destroyed`, "not indexed .*", " +topic GoldenNormal: 170",
 		}},
 		"the last record of 3.1 is a rollback": {"rocketmq-3.1.4/clean", func(h *planted.Harm) { h.Zero(planted.Log1, 15955, 100) }, cli.StatusFindings, []string{
-			"not healthy: messages may be lost", "unknown .*", "to do: +1. keep this result.*",
+			"not healthy: no message is destroyed", "to do: +1. .*repair .*",
 		}},
 		"delayed messages": {planted.Store49, func(h *planted.Harm) { h.Zero(planted.Log2, 0, 12288) }, cli.StatusFindings, []string{
 			"(?s:.*)topic SCHEDULE_TOPIC_XXXX: .*meant for other topics.*",
@@ -255,7 +255,7 @@ func TestRepairAndPlanCountAsCheckDoes(t *testing.T) {
 	planted.New(t, dir).Remove("consumequeue")
 	require.Contains(t, mustWork(t, "repair", dir, "skip", "--dry-run"), " 23 messages in all")
 	dir = plantedStore(t, "rocketmq-5.3.3/abort", func(h *planted.Harm) { h.Zero(planted.Log2, 119760, 100) }) // only in its properties
-	require.Equal(t, 1, strings.Count(mustWork(t, "repair", dir, "skip", "--dry-run"), "would lose"))
+	require.Equal(t, 1, strings.Count(mustWork(t, "repair", dir, "skip", "--dry-run"), "queue offset"))
 	dir = plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove(planted.Log2) })
 	require.Contains(t, mustWork(t, "plan", dir, "--on-damage", "skip"), " 85 messages in all")
 }

@@ -169,7 +169,7 @@ func TestTheSummaryOfCheckCountsAWrongPlaceInTheMiddle(t *testing.T) {
 	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, out, "(damaged ranges skipped: 1)")
 	require.NotContains(t, out, "0 damaged")
-	require.Contains(t, out, "recover "+dir+" --on-damage skip")
+	require.Contains(t, out, "repair "+dir+" --accept-loss")
 }
 
 // Opening for writing follows neither links to data files nor links out of the store. Both check and plan report them.

@@ -155,5 +155,5 @@ func TestAQueueThatNoReplayBringsBackIsNotHealthyAfterAKill(t *testing.T) {
 	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/abort")
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue", "GoldenNormal")))
-	require.Regexp(t, "(?s)not healthy.*storectl rebuild.*queue without files", printed(t, cli.StatusFindings, "check", dir))
+	require.Regexp(t, "(?s)not healthy.*storectl repair.*queue without files", printed(t, cli.StatusFindings, "check", dir))
 }

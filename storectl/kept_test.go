@@ -217,7 +217,7 @@ func TestTheLogWinsAfterAnInterruptedPass(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(k.dir, "commitlog", "00000000000000000000")))
 	k.requireAllThere()
 	k.run(0, "check")
-	k.run(0, "repair", "cut", "32768")
+	k.run(1, "repair", "cut", "32768")
 	k.run(0, "recover")
 	require.Equal(t, fmt.Sprintln(len(k.served())), k.run(0, "cat", "--topic=Audit", "--count"))
 	require.Regexp(t, `slow +Audit +0 +3 +\d+ +[0-2]\n`, k.run(0, "stat"))

@@ -119,7 +119,7 @@ func TestAReadOnlyOpeningWarnsOfALostEnd(t *testing.T) {
 	require.Contains(t, errOut, "2 messages are missing")
 }
 
-func TestADamagedLastRecordIsLostOnlyIfItWasDurable(t *testing.T) {
+func TestADamagedLastRecordIsLostEvenIfItWasNotDurable(t *testing.T) {
 	t.Parallel()
 	s := openTiny(t).add("A", 3, "")
 	s.kill(s.at[2] + s.at[1])
@@ -129,7 +129,7 @@ func TestADamagedLastRecordIsLostOnlyIfItWasDurable(t *testing.T) {
 	s = openTiny(t).add("A", 3, "")
 	s.kill(s.at[2])
 	s.poke(s.at[2]+500, 1)
-	require.NotContains(t, output(t, 0, "recover", s.dir), "lost")
+	require.Regexp(t, "lost +A/0: queue offset 2,", output(t, cli.StatusFindings, "recover", s.dir))
 }
 
 func TestADryRunOfExpireAdmitsIncompleteCounts(t *testing.T) {
@@ -171,8 +171,8 @@ func TestACutNamesNoNextMessage(t *testing.T) {
 	s := openTiny(t).add("A", 5, "")
 	s.stop()
 	s.poke(s.at[4]+500, 1)
-	require.Regexp(t, `(?m)^would lose +A/0: queue offset 4$`, output(t, 0, "repair", s.dir, "cut", "--dry-run"))
-	require.Regexp(t, `(?m)^lost +A/0: queue offset 4$`, output(t, 0, "repair", s.dir, "cut"))
+	require.Regexp(t, `(?m)^would lose +A/0: queue offset 4$`, output(t, cli.StatusFindings, "repair", s.dir, "cut", "--dry-run"))
+	require.Regexp(t, `(?m)^lost +A/0: queue offset 4$`, output(t, cli.StatusFindings, "repair", s.dir, "cut"))
 }
 
 func TestCheckAcceptsAGroupAtTheSavedEnd(t *testing.T) {
@@ -181,7 +181,7 @@ func TestCheckAcceptsAGroupAtTheSavedEnd(t *testing.T) {
 	h := s.stop()
 	h.Write("config/consumerOffset.json", `{"offsetTable":{"A@G":{0:3}}}`)
 	s.poke(s.at[1]+500, 1)
-	output(t, 0, "repair", s.dir, "cut")
+	output(t, cli.StatusFindings, "repair", s.dir, "cut")
 	output(t, 0, "recover", s.dir)
 	output(t, 0, "check", s.dir)
 	h.Write("config/consumerOffset.json", `{"offsetTable":{"A@G":{0:4}}}`)

@@ -49,7 +49,7 @@ func TestRepairsNameALostPreparedMessage(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "abort"), nil, 0o600))
 		args := strings.Fields(line)
 		args[1] = dir
-		require.Contains(t, output(t, 0, args...), fmt.Sprintf("the prepared message at %d, whose transaction was open", at), line)
+		require.Contains(t, output(t, 1, args...), fmt.Sprintf("the prepared message at %d, whose transaction was open", at), line)
 	}
 }
 

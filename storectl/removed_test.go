@@ -321,7 +321,7 @@ func TestCheckOfTheCatalog(t *testing.T) {
 func TestRepairsSayWhatTheyTakeBack(t *testing.T) {
 	t.Parallel()
 	r := newRemovedStore(t, "4.9")
-	out := succeed(t, "repair", r.dir, "cut", offsetText(r.removals))
+	out := output(t, 1, "repair", r.dir, "cut", offsetText(r.removals))
 	for _, text := range []string{"Cut/0 trimmed to 3", "topic Gone deleted", `value "a" goes back`, `value "c" goes back`} {
 		require.Regexp(t, "takes back +"+text, out)
 	}
@@ -331,7 +331,7 @@ func TestRepairsSayWhatTheyTakeBack(t *testing.T) {
 	r = newRemovedStore(t, "4.9")
 	r.with(func(s *rocketstore.Store) { r.put(s, "Other", 1, "") })
 	r.damage(recordRows(t, "tail", r.dir, "-n", "1", "--topic", names.CatalogTopic)[0].PhysicalOffset)
-	out = succeed(t, "repair", r.dir, "skip")
+	out = output(t, 1, "repair", r.dir, "skip")
 	require.Regexp(t, `(?s)value "a" goes back.*unreadable records of the catalog: 1`, out)
 	require.NotContains(t, out, "trimmed")
 	require.Contains(t, r.served(), "Cut[3 4]5 Empty[]5 Gone[]5 Back[5]6 map[a:old")

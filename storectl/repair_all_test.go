@@ -126,11 +126,12 @@ func TestOneRepairLeavesAHealthyStoreThatLacksOnlyWhatItAnnounced(t *testing.T) 
 			rnd, name := rand.New(rand.NewPCG(uint64(seed), 2)), storesOfEveryLine[(5*seed)%len(storesOfEveryLine)]
 			t.Log(name)
 			dir := golden.Unpack(t, name)
-			before := consume(t, dir)
+			before, stored := consume(t, dir), intactMessages(t, dir)
 			for range 2 + rnd.IntN(3) {
 				addFault(t, rnd, dir)
 			}
 			damaged, intact := storeBytes(t, dir), intactMessages(t, dir)
+			maps.DeleteFunc(intact, func(text string, _ bool) bool { return !stored[text] })
 			stats, _ := statsOfCheck(t, dir)
 
 			result, status := repairAll(t, dir, "--accept-loss")
@@ -170,7 +171,7 @@ func requireIntactAreServed(t *testing.T, dir string, intact map[string]bool, be
 	}
 	for p := range before {
 		if kept[fmt.Sprintf("%s/%d/%d", p.topic, p.queue, p.offset)] {
-			require.Contains(t, after, p)
+			require.Equal(t, before[p], after[p], p)
 		}
 	}
 }
@@ -286,6 +287,13 @@ func TestAnEmptyLastFileNeedsOnlyARepair(t *testing.T) {
 	result, status := repairAll(t, dir)
 	require.Equal(t, cli.StatusFine, status, result)
 	require.Contains(t, result.Actions[0], last)
+}
+
+func TestARecordWhosePropertiesEndInTheDamageIsDestroyed(t *testing.T) {
+	t.Parallel()
+	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Zero(planted.Log0, h.Record(planted.Normal, 3)-20, 120) })
+	result, _ := repairAll(t, dir)
+	require.EqualValues(t, 2, result.Messages)
 }
 
 func TestATornRecordIsAllThatAKillDestroys(t *testing.T) {

@@ -175,7 +175,7 @@ func TestSkipRestoresABlankThatIsShorterThanARecord(t *testing.T) {
 	require.Equal(t, string(commitlog.AppendBlank(nil, rest)), h.Read(planted.Log0)[size-rest:][:commitlog.BlankSize])
 }
 
-func TestTheSumOfLostMessagesSaysWhetherItIsComplete(t *testing.T) {
+func TestTheSumOfLostMessagesIncludesWhatOpeningDoesNotRead(t *testing.T) {
 	t.Parallel()
 	dir := golden.Unpack(t, planted.Store49)
 	zeroLog(t, dir, 516096, 536576)
@@ -186,19 +186,14 @@ func TestTheSumOfLostMessagesSaysWhetherItIsComplete(t *testing.T) {
 	dir = plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove(planted.Log1) })
 	mustWork(t, "recover", dir) // after this clean stop, opening reads nothing
 	for _, verb := range []string{"plan", "recover"} {
-		out := mustWork(t, verb, dir)
-		require.Contains(t, out, " at least 201 messages; the believed part of the log may hide more\n")
-		require.NotContains(t, out, "in all")
+		require.Regexp(t, "\nlost +201 messages in all\n", mustWork(t, verb, dir))
 	}
 }
 
-func TestATornLastRecordIsLostOnlyIfACheckpointCoversIt(t *testing.T) {
+func TestATornLastRecordIsLostIfItsQueueHasIt(t *testing.T) {
 	t.Parallel()
-	const stored = 1795984567519 // the store time of the last record
 	dir := golden.Unpack(t, "rocketmq-5.3.3/abort")
 	zeroLog(t, dir, 644048, 644148)
-	require.Empty(t, openingOf(t, "plan", dir).Ranges)
-	planted.New(t, dir).Put64("checkpoint", 0, stored)
 	require.Equal(t, map[place]bool{{"GoldenNormal", 1, 113}: true}, placesOf(t, openingOf(t, "plan", dir).Ranges))
 }
 

@@ -21,8 +21,8 @@ func Example_summary() {
 		fmt.Println(p.Todo)
 	}
 	// Output:
-	// stop the broker, run "storectl rebuild store --to store.new", then "storectl swap store --from store.new"
-	// follow the advice above, then check again
+	// stop the broker and run "storectl repair store"
+	// stop the broker and run "storectl repair store"
 }
 
 // A record with a damaged physical offset that good records follow is damage, not a leftover of a cut.
@@ -36,8 +36,7 @@ func TestTheAdviceForAWrongPlaceInTheMiddleIsThatOfDamage(t *testing.T) {
 			n++
 			means, todo := f.Advice(remedy.Store{})
 			require.NotContains(t, means, "left over")
-			require.Contains(t, todo, "recover DIR --on-damage skip")
-			require.Contains(t, todo, "repair DIR skip")
+			require.Contains(t, todo, "repair DIR --accept-loss")
 		}
 	}
 	require.Equal(t, 1, n)
@@ -59,7 +58,8 @@ func TestTheAdviceForACheckpointIsToMakeItAgain(t *testing.T) {
 				if f.File == "checkpoint" {
 					n++
 					_, todo := f.Advice(remedy.Store{})
-					require.Contains(t, todo, "rebuild DIR --to NEW checkpoint")
+					require.Contains(t, todo, `"storectl repair DIR"`)
+					require.Equal(t, remedy.RebuildCheckpoint, f.Action())
 					require.NotContains(t, todo, "replica")
 				}
 			}

@@ -352,6 +352,9 @@ func (c *checker) record(r *read.LogRecord) error {
 		c.stats.Leftover++
 		return nil
 	}
+	if r.PhysicalOffset > c.stats.LogEnd && len(c.log.blanks) < finding.MaxKept {
+		c.log.blanks = append(c.log.blanks, finding.Finding{From: c.stats.LogEnd, To: r.PhysicalOffset})
+	}
 	c.stats.Records++
 	c.stats.LogEnd = r.PhysicalOffset + int64(r.Size)
 	if r.Damaged != "" {

@@ -17,6 +17,7 @@ type checkedLog struct {
 	records  read.RecordReader
 	stats    *Stats            // holds the bounds of the log
 	damaged  []finding.Finding // damaged or missing ranges, at most finding.MaxKept
+	blanks   []finding.Finding // the ends of segments; a repair may have given up records there
 	pending  []func() error    // postponed until the scan is complete
 	complete bool              // the scan reached the end of the log
 	unread   bool              // part of the log could not be read
@@ -86,6 +87,11 @@ func (l *checkedLog) hides(off int64) bool {
 // hasBlankAt reports whether a blank starts at a physical offset.
 func (l *checkedLog) hasBlankAt(off int64) bool {
 	return commitlog.IsBlank(l.records.Bytes(nil, off, commitlog.BlankSize))
+}
+
+// mayBeGivenUp reports whether a record at a physical offset may have been destroyed, now or before a repair.
+func (l *checkedLog) mayBeGivenUp(off int64) bool {
+	return l.inDamage(off) || finding.InRanges(l.blanks, off)
 }
 
 // inDamage reports whether a physical offset lies in a damaged range.

@@ -73,7 +73,7 @@ func (c *transactionChecker) record(r *read.LogRecord) error {
 // checkEnd reports a commit or rollback without its prepared message.
 func (c *transactionChecker) checkEnd(r *read.LogRecord) error {
 	at := r.PreparedTransactionOffset
-	if c.histories.Knows(at) || at < c.log.stats.LogStart || c.log.inDamage(at) {
+	if c.histories.Knows(at) || at < c.log.stats.LogStart || c.log.mayBeGivenUp(at) {
 		return nil
 	}
 	rec, err := c.log.recordAt(at)

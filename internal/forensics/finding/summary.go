@@ -112,11 +112,14 @@ func (s *Summary) repairFor(list []Problem, store remedy.Store) string {
 	return lead.advice(store)
 }
 
-// advice returns what to do. Work by hand names its files.
+// fileWords are the ways in which a task speaks of the file of its finding.
+var fileWords = []string{"the file", "this file", "the link", "move it", "move them"}
+
+// advice returns what to do. A task that speaks of a file names it.
 func (p Problem) advice(store remedy.Store) string {
 	text := p.remedy.TextFor(store)
-	isByHand := slices.Contains([]remedy.Action{remedy.RepairSegment, remedy.ByHand, remedy.Copy, remedy.CopyOrSkip}, p.remedy.Action)
-	if !isByHand || p.Severity == Info || len(p.Files) == 0 {
+	speaksOfFile := slices.ContainsFunc(fileWords, func(w string) bool { return strings.Contains(text, w+" ") || strings.Contains(text, w+",") })
+	if !speaksOfFile || len(p.Files) == 0 {
 		return text
 	}
 	files := strings.Join(p.Files, ", ")

@@ -129,6 +129,7 @@ type logWalk struct {
 	// A check also applies the rules of opening.
 	zeros        *derive.ZeroRules // finds torn records, if not nil
 	doubtsBlanks bool              // looks for records after a blank
+	lastGood     func() int64      // of a strict walk: see Dir.LastGoodRecord
 }
 
 // segment walks one segment and reports whether to continue.
@@ -191,6 +192,11 @@ func (w *logWalk) yieldCurrent(l *LogFile) bool {
 		if f, torn := l.checkZeros(w.zeros); torn {
 			return w.badCRC(l, f)
 		}
+	}
+	if w.endsInDamage(l) {
+		return w.badCRC(l, finding.Finding{
+			Kind: finding.Zeros, Severity: finding.Error, File: l.Segment.File, Offset: l.Pos(), From: l.Offset(), Text: "the zeros after this record begin in its properties",
+		})
 	}
 	return w.record(l, l.Record(), "")
 }

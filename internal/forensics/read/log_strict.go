@@ -3,17 +3,37 @@ package read
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // WalkStrictly is WalkLog from a physical offset, with the rules of opening. It also finds damage that no checksum shows:
 // a blank that hides records and, unless zeros is nil, a record with an unwritten sector.
 func (d *Dir) WalkStrictly(ctx context.Context, from int64, zeros *derive.ZeroRules, report func(finding.Finding), yield func(*LogRecord, error) bool) {
-	(&logWalk{limits: LogRange{From: from}, report: report, zeros: zeros, doubtsBlanks: true}).run(ctx, d, yield)
+	w := &logWalk{limits: LogRange{From: from}, report: report, zeros: zeros, doubtsBlanks: true}
+	w.lastGood = sync.OnceValue(func() int64 { return d.LastGoodRecord(ctx) })
+	w.run(ctx, d, yield)
+}
+
+// endsInDamage reports whether zeros begin in the properties of the current record, and go on where the next record must be.
+// No checksum covers those properties, but neither a clean stop nor a checkpoint speaks for them then.
+func (w *logWalk) endsInDamage(l *LogFile) bool {
+	r := l.Record()
+	endsWithZero := len(r.Properties) > 0 && r.Properties[len(r.Properties)-1] == 0
+	if !endsWithZero || w.lastGood == nil || r.Seal == commitlog.Sealed || l.dledger != nil {
+		return false
+	}
+	if w.lastGood() <= r.PhysicalOffset { // first, because a running writer may append at any time
+		return false
+	}
+	next := make([]byte, commitlog.BlankSize)
+	n, _ := l.f.ReadAt(next, l.Pos()+int64(r.Size)) // the walk reports what cannot be read
+	return n == len(next) && sparse.AllZero(next)
 }
 
 // checkZeros reports whether a sector of the current record's topic or properties was never written.

@@ -33,8 +33,8 @@ var (
 // AllOptions configure [Repair.All].
 type AllOptions struct {
 	AcceptLoss bool
-	// Recover opens the store on other files, skips damage, and closes it.
-	Recover func(context.Context, mappedfile.FS) error
+	// Recover opens the store on other files, skips damage, and closes it. It returns the messages that it has given up.
+	Recover func(context.Context, mappedfile.FS) ([]recovery.Lost, error)
 	// Scratch is an empty directory outside the store. Only a dry run needs it.
 	Scratch   mappedfile.FS
 	TieredDir string
@@ -248,10 +248,11 @@ func (w *rehearsal) recover(ctx context.Context, isRebuilt bool) error {
 	if isWritable := recovery.CheckWritable(id) == nil; !isWritable {
 		return nil
 	}
-	refusal := w.Recover(ctx, w.draft)
+	lost, refusal := w.Recover(ctx, w.draft)
 	if refusal != nil && !isRebuilt && w.step(ctx, rebuildAction, w.rebuildAll) == nil {
-		refusal = w.Recover(ctx, w.draft)
+		lost, refusal = w.Recover(ctx, w.draft)
 	}
+	w.lost = w.lost.With(verdict.RangesOf(lost), nil) // no loss may stay unannounced, even if the check has missed it
 	w.did("recover the store")
 	return refusal
 }

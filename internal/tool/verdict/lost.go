@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Range is an inclusive range of queue offsets whose messages are lost.
@@ -16,6 +17,15 @@ type Range struct {
 	To      int64  `json:"toOffset"`
 	// NextReadable is the offset of the next message that is left, or else the offset after the queue's former end.
 	NextReadable int64 `json:"nextReadable"`
+}
+
+// RangesOf converts the losses of an opening.
+func RangesOf(lost []recovery.Lost) []Range {
+	ranges := make([]Range, len(lost))
+	for i, l := range lost {
+		ranges[i] = Range(l)
+	}
+	return ranges
 }
 
 // Lost is the count of a loss that every verb prints.

@@ -76,11 +76,7 @@ func (out *Outcome) report(r *recovery.Report, store remedy.Store) {
 	for _, w := range r.Warnings {
 		out.Warnings = append(out.Warnings, WarningRow{w.Kind, w.File, w.Offset, w.From, w.To, store.Fill(w.Text)})
 	}
-	var lost []verdict.Range
-	for _, l := range r.Lost {
-		lost = append(lost, verdict.Range(l))
-	}
-	out.Lost = out.With(lost, nil)
+	out.Lost = out.With(verdict.RangesOf(r.Lost), nil)
 }
 
 // content adds queues and open transactions and, if count is set, the number of readable messages.

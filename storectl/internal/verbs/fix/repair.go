@@ -64,7 +64,7 @@ and transactions must then be rebuilt.`,
 			case force && !undo:
 				return errors.New("--force goes with --undo")
 			case dry && (undo || finish || list):
-				return errors.New("--dry-run does not go with --undo, --finish and --list")
+				return errors.New("--dry-run goes with a repair, not with --undo, --finish or --list")
 			case len(args) == 3 && args[1] != "cut":
 				return fmt.Errorf("%s takes no offset", args[1])
 			}
@@ -157,7 +157,8 @@ func lossOf(j *repair.Journal) (lost verdict.Lost) {
 // printJournal prints what a repair did.
 func printJournal(a *cli.App, j *repair.Journal, dry bool) error {
 	lost := lossOf(j)
-	if lost.Any() && (dry || j.State == repair.Done) {
+	isApplied := dry || j.State == repair.Done
+	if lost.Any() && isApplied && j.Kind != "swap" {
 		a.Raise(cli.StatusFindings)
 	}
 	if a.JSON {

@@ -141,14 +141,14 @@ func (w wholeRepair) repair(ctx context.Context, r *repair.Repair, found *verdic
 }
 
 // recover recovers a draft of the store.
-func (w wholeRepair) recover(ctx context.Context, draft mappedfile.FS) error {
+func (w wholeRepair) recover(ctx context.Context, draft mappedfile.FS) ([]recovery.Lost, error) {
 	o := *w.o
 	o.Wiring.Draft, o.HoldDelayed, o.Recovery.OnDamage = draft, true, recovery.Skip
 	s, err := stores.OpenAsGuest(ctx, w.a, w.dir, &o)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.Close(context.WithoutCancel(ctx))
+	return s.Report().Lost, s.Close(context.WithoutCancel(ctx))
 }
 
 func (w wholeRepair) print(r *RepairResult) {
