@@ -44,7 +44,7 @@ func TestPageNamesFindings(t *testing.T) {
 	require.Contains(t, text, "Not healthy: 1 error, 0 warnings.")
 	require.Contains(t, text, "commitlog/00000000000000524288")
 	require.Contains(t, text, "wrong CRC")
-	require.Contains(t, text, "storectl repair "+html.EscapeString(shell.Quote("the store"))+" skip")
+	require.Contains(t, text, "storectl repair "+html.EscapeString(shell.Quote("the store"))+" --accept-loss")
 }
 
 func TestErrorsComeFirstEvenAfterManyWarnings(t *testing.T) {

@@ -85,6 +85,10 @@ func (s *scene) runExample(command string) {
 	if args[0] == "diff" && slices.Contains(args, "--export") { // only stores that differ give a result
 		status = cli.StatusFindings
 	}
+	losesMessages := args[0] == "repair" && !slices.Contains(args, "--undo") || slices.Contains(args, "--on-damage") && args[0] == "recover"
+	if losesMessages {
+		status = cli.StatusFindings
+	}
 	require.Equal(s.t, status, run(ctx, args, stdout, errOut), "%s\n%s%s", command, out, errOut)
 	result := out.String()
 	if at := max(slices.Index(args, "-o"), slices.Index(args, "--save-workload")); at >= 0 {

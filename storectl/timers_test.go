@@ -235,7 +235,7 @@ func TestCheckFindsDamagedTimerFilesAndRebuildRepairsThem(t *testing.T) {
 			}
 			_, out, _ := call(t, "check", dir)
 			require.Contains(t, out, string(c.kind))
-			require.Contains(t, out, "storectl rebuild")
+			require.Contains(t, out, "storectl repair")
 			_, out, errOut := call(t, "rebuild", dir, "--to", made)
 			require.Equal(t, c.kind == finding.NoTimerProgress, strings.Contains(out+errOut, "may repeat"), errOut)
 			succeed(t, "swap", dir, "--from", made)

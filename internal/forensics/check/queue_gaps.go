@@ -25,7 +25,7 @@ func (c *queueChecker) checkGap(q *checkedQueue, from, limit int64) (int64, erro
 	switch harm := c.harmOf(q, gap, kinds, from, end); {
 	case harm != "" && !c.inRocksDB():
 		f.Kind, f.Severity = finding.HarmfulFiller, finding.Error
-		f.Text = units + ", and so RocketMQ " + harm + "; storectl rebuild writes harmless ones"
+		f.Text = units + ", and so RocketMQ " + harm + "; a repair writes harmless ones"
 	case q.filled >= 0 && from > q.filled:
 		f.Text = units + ": the log has no record for that"
 	default:
