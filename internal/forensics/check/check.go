@@ -154,6 +154,9 @@ func (c *checker) run(ctx context.Context) error {
 		return err
 	}
 	c.out.mute = false
+	if c.stats.Clean {
+		c.log.claimedEnd = c.queues.unitEnd
+	}
 	if err := c.scanLog(ctx); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ type checkedLog struct {
 	unread   bool              // part of the log could not be read
 
 	segmentSize   int64
+	claimedEnd    int64       // the queues of a cleanly stopped store show that the log has reached this physical offset
 	covered       *coverage   // see coverage
 	replayed      string      // [read.Dir.FirstReplayed] when the check began
 	afterRocketMQ func() bool // RocketMQ was the last writer

@@ -33,13 +33,17 @@ type coveredRange struct {
 	lastEnd  map[int64]int64 // the end of the last known record, by the start of its segment
 }
 
-// writtenDamage returns the damaged ranges without the unused rest of the last segment, which the scan takes for a part of a torn record.
+// writtenDamage returns the ranges that have held records: the damaged ones, and a lost end. It leaves out the unused rest of the last
+// segment, which the scan takes for a part of a torn record.
 func (l *checkedLog) writtenDamage() []finding.Finding {
 	all := slices.Clone(l.damaged)
 	for i, f := range all {
 		if f.To > l.stats.LogEnd && l.segmentSize > 0 && f.To%l.segmentSize == 0 && f.To-f.From <= l.segmentSize {
 			all[i].To = l.writtenEnd(f)
 		}
+	}
+	if l.claimedEnd > l.stats.LogEnd {
+		all = append(all, finding.Finding{Severity: finding.Error, From: l.stats.LogEnd, To: l.claimedEnd})
 	}
 	return all
 }
