@@ -3,6 +3,7 @@
 package interop_test
 
 import (
+	"os/exec"
 	"strconv"
 	"testing"
 	"time"
@@ -19,8 +20,9 @@ import (
 // The real broker is killed after its delivery, usually before it has saved its progress.
 func TestARealBrokerDeliversWhatACutTookBack(t *testing.T) {
 	inShifts(t, wireLines()[2], "cut", func(t *testing.T, s *shifts) {
-		storectl, at := tool(t), leaveFinishedWork(t, s.masterDir)
-		storectl("repair", s.masterDir, "cut", strconv.FormatInt(at, 10))
+		at := strconv.FormatInt(leaveFinishedWork(t, s.masterDir), 10)
+		out, _ := exec.CommandContext(t.Context(), builtStorectl(t), "repair", s.masterDir, "cut", at).CombinedOutput() // a loss has status 1
+		require.Contains(t, string(out), "cut: done")
 		s.beginReal(nil)
 		ask := func(code int32, fields string) *remoting.Command {
 			resp, err := s.request(pairMaster, code, fields, nil)

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -211,6 +212,21 @@ func TestAllVerbsCountOneLoss(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRecoverAdvisesARepairOnlyForDamageThatIsLeft(t *testing.T) {
+	t.Parallel()
+	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { mustWork(t, "recover", h.Dir); flipBody(h) })
+	mustWork(t, "repair", dir, "skip")
+	_, _, errOut := call(t, "recover", dir, "--on-damage", "skip")
+	require.Empty(t, commandsIn(t, errOut))
+
+	h := planted.New(t, dir)
+	h.Xor(planted.Log0, h.Record(planted.Normal, 5)+90)
+	require.NoError(t, os.Chtimes(h.Path(planted.Log0), time.Time{}, time.Unix(1e9, 0))) // as after damage by the disk
+	status, _, errOut := call(t, "recover", dir, "--on-damage", "skip")
+	require.Equal(t, cli.StatusFindings, status)
+	require.Equal(t, [][]string{{"repair", dir, "--accept-loss"}}, commandsIn(t, errOut))
 }
 
 func TestARepairWithoutConsentChangesNothing(t *testing.T) {

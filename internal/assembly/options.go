@@ -74,6 +74,8 @@ type Wiring struct {
 	Restores bool
 	// Draft receives all changes instead of the store's directory, and shows its files. A repair tries its recovery there.
 	Draft mappedfile.FS
+	// LostHalves says that messages of the half topic or the op topic are lost, although recovery finds no trace of that.
+	LostHalves bool
 }
 
 // Compaction is rocketstore.Compaction.

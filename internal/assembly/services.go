@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"path"
-	"sync"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -51,7 +51,7 @@ func (s *opener) createServices() error {
 	if s.tx == nil {
 		halves := halftx.New(store, halftx.Options{
 			Checks: checks, ReadOnly: s.Mode().OnlyReads(), Hold: s.Mode().Holds(), ReplayPostponed: s.replayPostponed(),
-			LostMessages: slices.ContainsFunc(s.report.Lost, func(l recovery.Lost) bool { return l.Topic == names.HalfTopic || l.Topic == names.OpTopic }),
+			LostMessages: s.opts.Wiring.LostHalves || slices.ContainsFunc(s.report.Lost, func(l recovery.Lost) bool { return l.Topic == names.HalfTopic || l.Topic == names.OpTopic }),
 		})
 		s.engine, halves.Timed = halves, s.timers.Committed
 	} else {

@@ -205,7 +205,7 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	WrongRedo:         by("after a crash the transaction gets the wrong state", remedy.Rebuild),
 	RedoBeyond:        by("the log lost its end or was cut; 3.1 then ignores new events", remedy.AcceptLoss),
 	MissingRedo:       by("after a crash the transaction is forgotten, or open again", remedy.Rebuild),
-	PassedTransaction: by("open transactions are never delivered, or committed ones again", remedy.Recover),
+	PassedTransaction: by("open transactions are never delivered, or committed ones again", remedy.ReopenTransactions),
 	WrongRestart:      by("RocketMQ would lose or repeat their messages; rocketstore does not", remedy.Recover),
 	AskedAgain:        byHand("each further commit delivers the message again", "nothing if the producers answer; the verb tx --open lists them, and pending rollback stops the questions"),
 	GivenUp:           byHand("no consumer has got their messages", "the verb pending lists them, and pending commit delivers them"),

@@ -29,6 +29,7 @@ const (
 	Convert
 	Rebuild
 	RebuildCheckpoint
+	ReopenTransactions // a recovery that reads the half messages from the first one on
 	Recover
 	RepairCompaction
 )
@@ -46,7 +47,7 @@ func (a Action) Repairs() bool { return a >= MoveAside && a != Convert }
 func (a Action) Loses() bool { return FillGap <= a && a <= CutTail }
 
 // Recovers reports whether the action needs a recovery.
-func (a Action) Recovers() bool { return a.Loses() || a == Recover }
+func (a Action) Recovers() bool { return a.Loses() || a == Recover || a == ReopenTransactions }
 
 // Blocks reports whether no repair may begin before the action is done.
 func (a Action) Blocks() bool { return a < ByHand }
@@ -96,7 +97,7 @@ func (r Remedy) steps() *Text {
 		return Textf("restore the file from a replica or a backup of the same moment")
 	case Explain:
 		return Textf("decode the record with %v and compare it with a replica; if they differ, restore the file from there", Run("explain", Quote(cmp.Or(r.File, "FILE")), cmp.Or(r.Offset, "OFFSET")))
-	case MoveAside, RestoreConfig, Rebuild, RebuildFirst, RebuildCheckpoint:
+	case MoveAside, RestoreConfig, Rebuild, RebuildFirst, RebuildCheckpoint, ReopenTransactions:
 		return Textf("stop the broker and run %v", repair)
 	case FillGap:
 		return Textf("restore the missing files from a replica or a backup, or name their directories with --commitlog; "+

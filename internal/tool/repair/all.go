@@ -34,7 +34,8 @@ var (
 type AllOptions struct {
 	AcceptLoss bool
 	// Recover opens the store on other files, skips damage, and closes it. It returns the messages that it has given up.
-	Recover func(context.Context, mappedfile.FS) ([]recovery.Lost, error)
+	// With lostHalves, the progress of transactions goes back to the first half message.
+	Recover func(_ context.Context, _ mappedfile.FS, lostHalves bool) ([]recovery.Lost, error)
 	// Scratch is an empty directory outside the store. Only a dry run needs it.
 	Scratch   mappedfile.FS
 	TieredDir string
@@ -207,7 +208,7 @@ func (w *rehearsal) round(ctx context.Context, found *verdict.Examined, isRepeat
 			return err
 		}
 	}
-	return w.recover(ctx, rebuilds)
+	return w.recover(ctx, rebuilds, needs(remedy.ReopenTransactions))
 }
 
 const rebuildAction = "rebuild the queues, the index and the other derived files"
@@ -240,7 +241,7 @@ func (w *rehearsal) did(action string) {
 }
 
 // recover recovers the draft, unless this library cannot write such a store. Recovery refuses some faults of derived files.
-func (w *rehearsal) recover(ctx context.Context, isRebuilt bool) error {
+func (w *rehearsal) recover(ctx context.Context, isRebuilt, lostHalves bool) error {
 	id, err := derive.IdentifyModes(w.draft)
 	if err != nil {
 		return err
@@ -248,11 +249,14 @@ func (w *rehearsal) recover(ctx context.Context, isRebuilt bool) error {
 	if isWritable := recovery.CheckWritable(id) == nil; !isWritable {
 		return nil
 	}
-	lost, refusal := w.Recover(ctx, w.draft)
+	lost, refusal := w.Recover(ctx, w.draft, lostHalves)
 	if refusal != nil && !isRebuilt && w.step(ctx, rebuildAction, w.rebuildAll) == nil {
-		lost, refusal = w.Recover(ctx, w.draft)
+		lost, refusal = w.Recover(ctx, w.draft, lostHalves)
 	}
 	w.lost = w.lost.With(verdict.RangesOf(lost), nil) // no loss may stay unannounced, even if the check has missed it
+	if lostHalves {
+		w.did("reopen the transactions that have no outcome")
+	}
 	w.did("recover the store")
 	return refusal
 }

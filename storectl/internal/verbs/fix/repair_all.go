@@ -141,9 +141,10 @@ func (w wholeRepair) repair(ctx context.Context, r *repair.Repair, found *verdic
 }
 
 // recover recovers a draft of the store.
-func (w wholeRepair) recover(ctx context.Context, draft mappedfile.FS) ([]recovery.Lost, error) {
+func (w wholeRepair) recover(ctx context.Context, draft mappedfile.FS, lostHalves bool) ([]recovery.Lost, error) {
 	o := *w.o
-	o.Wiring.Draft, o.HoldDelayed, o.Recovery.OnDamage = draft, true, recovery.Skip
+	o.Wiring.Draft, o.Wiring.LostHalves = draft, lostHalves
+	o.HoldDelayed, o.Recovery.OnDamage = true, recovery.Skip
 	s, err := stores.OpenAsGuest(ctx, w.a, w.dir, &o)
 	if err != nil {
 		return nil, err
