@@ -129,7 +129,7 @@ func doByHand(h, replica *planted.Harm, file, todo string) {
 	case says("truncate -s 262144 "):
 		h.Cut(file, 262144)
 	case says("there is no copy"): // the commands were run instead
-	case says("restore the file", "another good copy", "set the offset"):
+	case says("restore the file", "restore config/topics.json", "another good copy", "set the offset"):
 		h.Write(file, replica.Read(file))
 	}
 }
@@ -199,13 +199,17 @@ func TestTheAdviceOfCheckRepairsEveryPlantedDamage(t *testing.T) {
 	}
 }
 
-func TestAllAdviseOnlyRecoverForATornEnd(t *testing.T) {
+func TestAllAdviseOneCommandForATornEnd(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	for _, version := range []string{"3.1.4", "4.9.7", "5.3.3"} {
 		dir := awkward(t, golden.Unpack(t, "rocketmq-"+version+"/abort-torn"))
 		good := intactMessages(t, dir)
-		require.Equal(t, [][]string{{"recover", dir}}, commandsIn(t, strings.Join(agreedAdvice(t, dir, faultsOf(t, dir)), "\n")))
+		want := []string{"recover", dir}
+		if version == "3.1.4" { // its derived files are wrong too
+			want = []string{"repair", dir, "--accept-loss"}
+		}
+		require.Equal(t, [][]string{want}, commandsIn(t, strings.Join(agreedAdvice(t, dir, faultsOf(t, dir)), "\n")))
 		requireServed(t, heal(t, dir, ""), good)
 	}
 }

@@ -39,7 +39,7 @@ func TestRebuildFillsTheGapsOfTheLastFormat(t *testing.T) {
 			require.Less(t, len(s.Model().Pull("Middle", "")), len(s.Of("Middle")))
 			text := output(t, cli.StatusFindings, "check", s.Dir)
 			require.Contains(t, text, "unit 5 of Middle/0 is a filler, and so RocketMQ passes over the messages that follow")
-			require.Contains(t, text, `"storectl rebuild `)
+			require.Contains(t, text, `"storectl repair `)
 
 			made := filepath.Join(golden.TempDir(t), "new")
 			output(t, 0, "rebuild", s.Dir, "--to", made)
@@ -85,9 +85,9 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 				had = damaged()
 			}
 			command := func(dir string) []string { return slices.Insert(slices.Clone(tt.args), 1, dir) }
-			text := output(t, 0, command(golden.Copy(t, s.Dir))...)
+			text := output(t, cli.StatusFindings, command(golden.Copy(t, s.Dir))...)
 			var out struct{ Lost []verdict.Range }
-			require.NoError(t, json.Unmarshal([]byte(output(t, 0, append(command(s.Dir), "--json")...)), &out))
+			require.NoError(t, json.Unmarshal([]byte(output(t, cli.StatusFindings, append(command(s.Dir), "--json")...)), &out))
 
 			if slices.Contains(tt.args, "--dry-run") {
 				s.Skip()

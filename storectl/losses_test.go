@@ -90,7 +90,7 @@ func TestReadersReportALogThatLostItsEnd(t *testing.T) {
 		"only the marker knows":   {func(s *tinyStore) { s.stop().Remove("consumequeue"); s.poke(s.at[3], zeros...) }, 1},
 		"covered by a checkpoint": {func(s *tinyStore) { s.kill(s.at[4]).Remove(last) }, 1},
 		"never durable":           {func(s *tinyStore) { s.kill(s.at[3]).Remove(last) }, 0},
-		"cut by choice":           {func(s *tinyStore) { s.stop(); s.poke(s.at[4]+500, 1); output(s.t, 0, "repair", s.dir, "cut") }, 0},
+		"cut by choice":           {func(s *tinyStore) { s.stop(); s.poke(s.at[4]+500, 1); output(s.t, 1, "repair", s.dir, "cut") }, 0},
 		"accepted":                {func(s *tinyStore) { s.stop().Remove(last); output(s.t, 1, "recover", s.dir, "--on-damage", "skip") }, 0},
 		"running":                 {func(s *tinyStore) { require.NoError(s.t, s.Checkpoint(s.t.Context())) }, 0},
 	} {

@@ -287,6 +287,7 @@ func TestARepairKeepsTheDirectoriesOfTheLog(t *testing.T) {
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) {
 		flipBody(h)
 		h.Remove(planted.Log1)
+		h.Cut(planted.Normal, 30)
 		require.NoError(t, os.Rename(h.Path("commitlog"), log))
 	})
 	result, _ := repairAll(t, dir, "--accept-loss", "--commitlog", log)

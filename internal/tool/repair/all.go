@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -255,7 +257,7 @@ func (w *rehearsal) recover(ctx context.Context, isRebuilt, lostHalves bool) err
 	}
 	w.lost = w.lost.With(verdict.RangesOf(lost), nil) // no loss may stay unannounced, even if the check has missed it
 	if lostHalves {
-		w.did("reopen the transactions that have no outcome")
+		w.did("work out again which transactions are open")
 	}
 	w.did("recover the store")
 	return refusal
@@ -276,13 +278,21 @@ func (w *rehearsal) rebuilder(parts rebuild.Derived) func(*Repair, context.Conte
 			return nil, err
 		}
 		defer remove()
-		made, o := derive.Sub(w.Scratch, dir), w.Rebuild
+		made, o := unlockedFS{derive.Sub(w.Scratch, dir)}, w.Rebuild
 		o.Derived = parts
 		if _, err := rebuild.Run(ctx, r.dir, made, o, finding.Ignore); err != nil {
 			return nil, err
 		}
 		return r.Swap(ctx, made)
 	}
+}
+
+// unlockedFS is a folder that the lock of the repair covers. A store with several log directories can have only one lock.
+type unlockedFS struct{ mappedfile.FS }
+
+// Lock only creates the file.
+func (u unlockedFS) Lock(name string) (io.Closer, error) {
+	return u.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
 }
 
 func filesOf(all []finding.Finding) string {

@@ -156,7 +156,7 @@ func (c *change) check(cmd *cobra.Command) error {
 
 func (c *change) onStore(ctx context.Context, dir string) error {
 	o := &rocketstore.Options{LogDirs: c.reading.LogDirs, HoldDelayed: true, Sync: rocketstore.SyncInterval} // each request ends with a sync
-	sizes := c.reading.Sizes // a store without a queue or an index does not show theirs
+	sizes := c.reading.Sizes                                                                                 // a store without a queue or an index does not show theirs
 	o.SegmentSize, o.QueueSegmentSize, o.IndexSlots, o.IndexEntries = sizes.CommitLog, sizes.Queue, sizes.IndexSlots, sizes.IndexEntries
 	if err := stores.CheckUnused(c.app, dir, o); err != nil {
 		return fmt.Errorf("%w\nto go through a running rocketstore broker, add --namesrv HOST:PORT", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
+	"github.com/rocketstore/rocketstore/internal/text/kinds"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/internal/tool/verdict"
@@ -148,6 +149,11 @@ func (w wholeRepair) recover(ctx context.Context, draft mappedfile.FS, lostHalve
 	s, err := stores.OpenAsGuest(ctx, w.a, w.dir, &o)
 	if err != nil {
 		return nil, err
+	}
+	for _, warning := range s.Report().Warnings {
+		if warning.Kind == kinds.DelayUnknown || warning.Kind == kinds.OffsetPastEnd { // the last check finds no trace of these
+			w.a.Remark("warning: " + warning.Text)
+		}
 	}
 	return s.Report().Lost, s.Close(context.WithoutCancel(ctx))
 }
