@@ -206,7 +206,7 @@ func TestAllAdviseOneCommandForATornEnd(t *testing.T) {
 		dir := awkward(t, golden.Unpack(t, "rocketmq-"+version+"/abort-torn"))
 		good := intactMessages(t, dir)
 		want := []string{"recover", dir}
-		if version == "3.1.4" { // its derived files are wrong too
+		if version != "4.9.7" { // the state table or the checkpoint is wrong too
 			want = []string{"repair", dir, "--accept-loss"}
 		}
 		require.Equal(t, [][]string{want}, commandsIn(t, strings.Join(agreedAdvice(t, dir, faultsOf(t, dir)), "\n")))

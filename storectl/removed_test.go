@@ -345,7 +345,7 @@ func TestACutDoesNotRestartAResumedQueue(t *testing.T) {
 	var put rocketstore.PutResult
 	r.with(func(s *rocketstore.Store) { put = r.put(s, "Gone", 1, "") })
 	succeed(t, "expire", r.dir, "--queues")
-	succeed(t, "repair", r.dir, "cut", offsetText(put.PhysicalOffset))
+	output(t, 1, "repair", r.dir, "cut", offsetText(put.PhysicalOffset))
 	mustWork(t, "recover", r.dir)
 	r.with(func(s *rocketstore.Store) { require.EqualValues(t, 5, r.put(s, "Gone", 1, "").QueueOffset) })
 	requireNoWarning(t, r.dir)

@@ -121,7 +121,7 @@ func addFault(t *testing.T, rnd *rand.Rand, dir string) {
 
 func TestOneRepairLeavesAHealthyStoreThatLacksOnlyWhatItAnnounced(t *testing.T) {
 	t.Parallel()
-	for seed := range longtest.Size(6, *repairSeeds) {
+	for seed := range longtest.Size(8, *repairSeeds) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
 			rnd, name := rand.New(rand.NewPCG(uint64(seed), 2)), storesOfEveryLine[(5*seed)%len(storesOfEveryLine)]

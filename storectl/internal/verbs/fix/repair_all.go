@@ -155,7 +155,12 @@ func (w wholeRepair) recover(ctx context.Context, draft mappedfile.FS, lostHalve
 			w.a.Remark("warning: " + warning.Text)
 		}
 	}
-	return s.Report().Lost, s.Close(context.WithoutCancel(ctx))
+	for _, err = range s.OpenTransactions(ctx) { // closing saves the progress of transactions only if the store has read them
+		if err != nil {
+			break
+		}
+	}
+	return s.Report().Lost, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 }
 
 func (w wholeRepair) print(r *RepairResult) {
