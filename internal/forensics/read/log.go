@@ -127,9 +127,9 @@ type logWalk struct {
 	overtaken bool // the walk must start again at limits.From
 
 	// A check also applies the rules of opening.
-	zeros        *derive.ZeroRules // finds torn records, if not nil
-	doubtsBlanks bool              // looks for records after a blank
-	lastGood     func() int64      // of a strict walk: see Dir.LastGoodRecord
+	zeros        *derive.ZeroRules    // finds torn records, if not nil
+	doubtsBlanks bool                 // looks for records after a blank
+	wentOn       func(end int64) bool // of a strict walk: whether the log has had records from a physical offset on
 }
 
 // segment walks one segment and reports whether to continue.

@@ -16,7 +16,8 @@ import (
 // a blank that hides records and, unless zeros is nil, a record with an unwritten sector.
 func (d *Dir) WalkStrictly(ctx context.Context, from int64, zeros *derive.ZeroRules, report func(finding.Finding), yield func(*LogRecord, error) bool) {
 	w := &logWalk{limits: LogRange{From: from}, report: report, zeros: zeros, doubtsBlanks: true}
-	w.lastGood = sync.OnceValue(func() int64 { return d.LastGoodRecord(ctx) })
+	lastGood := sync.OnceValue(func() int64 { return d.LastGoodRecord(ctx) })
+	w.wentOn = func(end int64) bool { return lastGood() >= end || d.Clean() && d.unitPast(ctx, end) != "" }
 	w.run(ctx, d, yield)
 }
 
@@ -25,10 +26,10 @@ func (d *Dir) WalkStrictly(ctx context.Context, from int64, zeros *derive.ZeroRu
 func (w *logWalk) endsInDamage(l *LogFile) bool {
 	r := l.Record()
 	endsWithZero := len(r.Properties) > 0 && r.Properties[len(r.Properties)-1] == 0
-	if !endsWithZero || w.lastGood == nil || r.Seal == commitlog.Sealed || l.dledger != nil {
+	if !endsWithZero || w.wentOn == nil || r.Seal == commitlog.Sealed || l.dledger != nil {
 		return false
 	}
-	if w.lastGood() <= r.PhysicalOffset { // first, because a running writer may append at any time
+	if !w.wentOn(r.PhysicalOffset + int64(r.Size)) { // first, because a running writer may append at any time
 		return false
 	}
 	next := make([]byte, commitlog.BlankSize)
