@@ -395,15 +395,22 @@ func TestOffsetsWaitForTheLog(t *testing.T) {
 	})
 }
 
-func TestAPromotedCopyDeliversOnlyWaitingMessages(t *testing.T) {
+// The copy takes its master's progress, but a promotion believes the log, which has no delivery.
+func TestAPromotedCopyDeliversWhatItsMasterHasSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, disk := startJavaMaster(t), memfs.New()
-		for _, body := range []string{"delivered", "waiting"} {
+		for _, body := range []string{"skipped", "waiting"} {
 			_, err := m.store.Put(t.Context(), &message.Message{Topic: "T", Body: []byte(body), Properties: "DELAY\x011\x02"})
 			require.NoError(t, err)
 		}
 		m.answer(remoting.GetAllDelayOffset, `{"offsetTable":{1:1}}`)
 		require.NoError(t, m.copyTo(disk).Run(t.Context()))
+		var saved config.DelayOffsets
+		_, err := config.Load(disk, &saved)
+		require.NoError(t, err)
+		offset, _ := saved.Table.Get(1)
+		require.EqualValues(t, 1, offset)
+
 		promoted := open(t, "", &rocketstore.Options{FS: disk})
 		time.Sleep(time.Minute)
 		var bodies []string
@@ -411,6 +418,6 @@ func TestAPromotedCopyDeliversOnlyWaitingMessages(t *testing.T) {
 			require.NoError(t, err)
 			bodies = append(bodies, string(r.Body))
 		}
-		require.Equal(t, []string{"waiting"}, bodies)
+		require.Equal(t, []string{"skipped", "waiting"}, bodies)
 	})
 }

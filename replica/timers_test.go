@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"fmt"
 	"io/fs"
 	"testing"
 	"testing/synctest"
@@ -29,9 +30,11 @@ func TestAPromotedCopyDeliversOnlyTheTimersThatItsJavaMasterLeft(t *testing.T) {
 		_, stop := m.follow(t, disk)
 
 		m.with(func() { m.stalled = true })
-		put(t, m.store, "a", 1) // stands for the first timer's delivery
+		slot := fmt.Sprintf("TIMER_OUT_MS\x01%d\x02", time.Now().UnixMilli()-1000)
+		_, err := m.store.Put(t.Context(), &message.Message{Topic: "T", Properties: message.Properties(slot)}) // stands for the first timer's delivery
+		require.NoError(t, err)
 		report(timerlog.Checkpoint{ReadTime: time.Now().UnixMilli(), LogEnd: 104, QueueOffset: 2, MasterQueueOffset: 2})
-		_, err := timerlog.ReadCheckpoint(disk)
+		_, err = timerlog.ReadCheckpoint(disk)
 		require.ErrorIs(t, err, fs.ErrNotExist, "the copy lacks the delivery")
 		m.with(func() { m.stalled = false })
 		time.Sleep(time.Minute)

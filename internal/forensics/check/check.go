@@ -174,7 +174,7 @@ func (c *checker) run(ctx context.Context) error {
 		func() error { return c.checkKept(ctx, spans) },
 		func() error { return c.checkCatalog(ctx, spans) },
 		func() error { return settings.run(ctx, spans, c.queues.samples) },
-		func() error { return settings.compareDelays(ctx) },
+		func() error { return settings.compareDelays(ctx, spans) },
 		func() error { return c.countPrepared(ctx) },
 		func() error { return timers.Check(ctx, c.dir, c.out.report) },
 	} {

@@ -119,7 +119,11 @@ func (c *configChecker) compareOffsets(ctx context.Context, queues map[names.Que
 }
 
 // compareDelays compares the progress of the delay levels with the deliveries in the log.
-func (c *configChecker) compareDelays(ctx context.Context) error {
+func (c *configChecker) compareDelays(ctx context.Context, queues map[names.Queue]queueSpan) error {
+	isLevel := func(q names.Queue) bool { return q.Topic == names.ScheduleTopic }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(queues)), isLevel) {
+		return nil
+	}
 	return timers.CheckDelays(ctx, c.dir, &c.Delays, func(level int, f finding.Finding) { c.reportAtKey(finding.Decimal(int64(level)), f) })
 }
 

@@ -25,8 +25,26 @@ import (
 func ApplyDeliveries(ctx context.Context, d *read.Dir, saved *config.DelayOffsets) (finished func(*commitlog.Record) bool, err error) {
 	src, tables := d.Source(), progress.Of(nil, saved)
 	defer src.Close()
-	_, _, err = reviewDelays(ctx, d, src, tables)
+	err = reviewAsOpening(ctx, d, src, tables)
 	return delays.Finished(src, tables), cmp.Or(err, src.Err())
+}
+
+func reviewAsOpening(ctx context.Context, d *read.Dir, src *read.Source, tables *progress.Tables) error {
+	v, err := newReview(ctx, d, src, tables)
+	if err != nil || len(v.QueueIDs) == 0 {
+		return err
+	}
+	from, err := d.Unsettled(ctx)
+	if err == nil && from != progress.All {
+		walk := func(from, _ int64, visit func(*commitlog.Record)) error {
+			return v.Walk(from, func(r *commitlog.Record, _ bool) { visit(r) })
+		}
+		_, err = delays.CatchUp(src, walk, from, progress.All, tables)
+	}
+	if err == nil && !d.Exists(layout.MemberIdentity) {
+		_, err = v.Correct(ctx, tables)
+	}
+	return err
 }
 
 // CheckDelays reports the delayed messages that RocketMQ would skip or repeat with the saved progress, and those whose delivery
@@ -38,7 +56,11 @@ func CheckDelays(ctx context.Context, d *read.Dir, saved *config.DelayOffsets, r
 	src, tables := d.Source(), progress.Of(nil, saved)
 	defer src.Close()
 	stored := tables.DelayOffsets()
-	review, corrected, err := reviewDelays(ctx, d, src, tables)
+	review, err := newReview(ctx, d, src, tables)
+	if err != nil {
+		return err
+	}
+	corrected, err := review.Correct(ctx, tables) // it finds the lag after a crash too, and reads less of the log for that
 	if err != nil {
 		return err
 	}
@@ -74,29 +96,9 @@ func CheckDelays(ctx context.Context, d *read.Dir, saved *config.DelayOffsets, r
 	return nil
 }
 
-// reviewDelays takes the steps of an opening. It returns what the review has corrected, beyond the ordinary lag after a crash.
-func reviewDelays(ctx context.Context, d *read.Dir, src *read.Source, tables *progress.Tables) (*delays.Review, []delays.Difference, error) {
-	v, err := newReview(ctx, d, src)
-	if err != nil || len(v.QueueIDs) == 0 {
-		return v, nil, err
-	}
-	v.Lost = len(tables.Delays()) == 0
-	from, err := d.Unsettled(ctx)
-	if err == nil && from != progress.All {
-		walk := func(from, _ int64, visit func(*commitlog.Record)) error {
-			return v.Walk(from, func(r *commitlog.Record, _ bool) { visit(r) })
-		}
-		_, err = delays.CatchUp(src, walk, from, progress.All, tables)
-	}
-	if err != nil || d.Exists(layout.MemberIdentity) {
-		return v, nil, err
-	}
-	corrected, err := v.Correct(ctx, tables)
-	return v, corrected, err
-}
-
-func newReview(ctx context.Context, d *read.Dir, src *read.Source) (*delays.Review, error) {
+func newReview(ctx context.Context, d *read.Dir, src *read.Source, tables *progress.Tables) (*delays.Review, error) {
 	v := &delays.Review{Source: src}
+	v.Lost = len(tables.Delays()) == 0
 	queues, err := src.QueuesOf(names.ScheduleTopic)
 	for _, q := range queues {
 		if q.Topic == names.ScheduleTopic {

@@ -79,7 +79,8 @@ func (d Difference) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// Correct makes the tables agree with the log, and returns what was wrong or stays open. Call it after [CatchUp].
+// Correct makes the tables agree with the log, and returns what was wrong or stays open. Call [CatchUp] first to keep the
+// ordinary lag after a crash out of the result.
 func (v *Review) Correct(ctx context.Context, tables *progress.Tables) (found []Difference, _ error) {
 	shown, starts, from := progress.New("", ""), map[int]int64{}, int64(progress.All)
 	for _, id := range v.QueueIDs {
