@@ -42,7 +42,7 @@ func (l *lister) run(ctx context.Context, report func(finding.Finding)) error {
 	if err != nil {
 		return err
 	}
-	b.late = &lateRecords{map[int64]bool{}, map[string]bool{}}
+	b.ended, b.late = make([]*History, largeWindow), &lateRecords{map[int64]bool{}, map[string]bool{}}
 	if err := l.findLost(ctx, &b.judge.log); err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (l *lister) run(ctx context.Context, report func(finding.Finding)) error {
 		if err != nil {
 			return err
 		}
-		b.held = late
+		b.ended, b.held = make([]*History, largeWindow), late
 		if err := b.walk(ctx, 0, finding.Ignore, func(error) bool { return true }); err != nil { // the first walk has met the same errors
 			return err
 		}
@@ -100,7 +100,7 @@ func (l *lister) findLost(ctx context.Context, log *read.RecordReader) error {
 			l.lost = append(l.lost, h)
 		}
 	}
-	slices.SortFunc(l.lost, byBegin)
+	slices.SortFunc(l.lost, func(a, b *History) int { return cmp.Compare(a.At, b.At) })
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package transactions
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -16,8 +15,12 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// window is the number of ended transactions that a builder remembers.
-const window = 4096
+// The numbers of ended transactions that a builder remembers. The small window stays in the processor's cache. The large one lets a
+// list of a small store come in log order, after one walk.
+const (
+	smallWindow = 128
+	largeWindow = 4096
+)
 
 // Builder makes histories from the records of a log.
 //
@@ -32,13 +35,13 @@ type Builder struct {
 	done    func(*History) error
 	accepts func(*History) bool // nil accepts each new transaction
 
-	live     map[*History]struct{}
+	count    int                // of the transactions in memory
 	byAt     map[int64]*History // by the physical offsets of its messages
 	byNumber map[int64]*History // by the queue offsets of its half messages
 	byKey    map[string]*History
-	ended    [window]*History
-	next     int  // in ended
-	hasLeft  bool // a transaction has left the window
+	ended    []*History // the window, as a ring
+	next     int        // in ended
+	hasLeft  bool       // a transaction has left the window
 
 	late, held *lateRecords // nil unless a list walks
 }
@@ -57,7 +60,7 @@ func (l *lateRecords) concern(h *History) bool {
 func NewBuilder(ctx context.Context, d *read.Dir, report func(finding.Finding), done func(*History) error) (*Builder, error) {
 	j, err := newJudge(ctx, d, report)
 	return &Builder{
-		judge: j, done: done, live: map[*History]struct{}{},
+		judge: j, done: done, ended: make([]*History, smallWindow),
 		byAt: map[int64]*History{}, byNumber: map[int64]*History{}, byKey: map[string]*History{},
 	}, err
 }
@@ -74,8 +77,8 @@ func (b *Builder) Knows(at int64) bool { return b.byAt[at] != nil }
 // Oldest returns the physical offset at which the oldest transaction in memory begins, or math.MaxInt64.
 func (b *Builder) Oldest() int64 {
 	oldest := int64(math.MaxInt64)
-	for h := range b.live {
-		oldest = min(oldest, h.Begin())
+	for at := range b.byAt {
+		oldest = min(oldest, at)
 	}
 	return oldest
 }
@@ -98,7 +101,7 @@ func (b *Builder) Add(r *read.LogRecord) error {
 	case string(topic) == names.OpTopic:
 		return b.addOp(r)
 	case string(topic) == names.RocksDBOpTopic:
-		b.judge.foldHalf(&r.Record)
+		b.judge.foreign.Fold(&r.Record)
 		if h := b.byAt[halves.EndedAt(&r.Record)]; h != nil && h.half.Number < 0 { // else it has moved to the usual half topic
 			return b.mark(h, r)
 		}
@@ -109,15 +112,17 @@ func (b *Builder) Add(r *read.LogRecord) error {
 // Finish passes on the histories that are still in memory, in log order.
 func (b *Builder) Finish() error {
 	b.judge.finish()
-	for _, h := range slices.SortedFunc(maps.Keys(b.live), byBegin) {
+	for _, at := range slices.Sorted(maps.Keys(b.byAt)) {
+		h := b.byAt[at]
+		if at != h.Begin() {
+			continue
+		}
 		if err := b.pass(h); err != nil {
 			return err
 		}
 	}
 	return nil
 }
-
-func byBegin(a, b *History) int { return cmp.Compare(a.Begin(), b.Begin()) }
 
 func (b *Builder) pass(h *History) error {
 	if err := b.judge.decide(h); err != nil {
@@ -128,7 +133,7 @@ func (b *Builder) pass(h *History) error {
 
 // start returns a new history, or nil if the builder does not follow that transaction.
 func (b *Builder) start(r *read.LogRecord, key string) *History {
-	if b.Limit > 0 && len(b.live) >= b.Limit {
+	if b.Limit > 0 && b.count >= b.Limit {
 		return nil
 	}
 	h := &History{Outcome: Undecided, Half: key != "", At: r.PhysicalOffset, Number: r.QueueOffset}
@@ -136,7 +141,7 @@ func (b *Builder) start(r *read.LogRecord, key string) *History {
 	if b.accepts != nil && !b.accepts(h) {
 		return nil
 	}
-	b.live[h] = struct{}{}
+	b.count++
 	if h.Half {
 		b.byKey[key] = h
 	}
@@ -166,13 +171,16 @@ func (b *Builder) addHalf(r *read.LogRecord) {
 	case isCopy:
 		b.noteLate(-1, half.Key)
 		e.Kind, h = Check, b.start(r, half.Key)
-	default: // a producer may use the key of an ended transaction again
+	case h != nil: // a producer has used the key of an ended transaction again, and the engine knows one half message for each key
+		h.closed = true
+		h = b.start(r, half.Key)
+	default:
 		h = b.start(r, half.Key)
 	}
 	if h == nil {
 		return
 	}
-	b.judge.foldHalf(&r.Record)
+	b.judge.foreign.Fold(&r.Record)
 	if halves.Is(&r.Record) {
 		e.number, e.namesFirst, b.byNumber[half.Number] = half.Number, half.First >= 0, h
 	} else {
@@ -181,7 +189,8 @@ func (b *Builder) addHalf(r *read.LogRecord) {
 	if half.First >= 0 && b.byNumber[half.First] == nil {
 		b.byNumber[half.First] = h
 	}
-	h.half, h.At, h.Number, h.Checks, h.opPassed = half, r.PhysicalOffset, r.QueueOffset, half.Checks, false
+	h.half, h.At, h.Number, h.Checks = half, r.PhysicalOffset, r.QueueOffset, half.Checks
+	h.closed, h.opPassed = false, false
 	h.Events, b.byAt[h.At] = append(h.Events, e), h
 }
 
@@ -198,16 +207,22 @@ func (b *Builder) owner(r *commitlog.Record) *History {
 	if len(b.byKey) == 0 || !halves.IsOutcome(r) {
 		return nil
 	}
-	if open := b.judge.open.OutcomeOf(r); open != nil {
-		return b.byAt[open.PhysicalOffset]
+	key := halves.KeyOfOutcome(r)
+	if h := b.byKey[key]; h != nil || r.SysFlag.Transaction() != message.FlagRollback {
+		return h
 	}
-	return b.byKey[halves.KeyOfOutcome(r)]
+	for _, h := range b.byKey {
+		if h.half.IsRolledBackBy(r, key) {
+			return h
+		}
+	}
+	return nil
 }
 
 func (b *Builder) addEnd(r *read.LogRecord) error {
 	h := b.owner(&r.Record)
 	b.judge.restart.addRecord(r)
-	b.judge.foldHalf(&r.Record)
+	b.judge.foreign.Fold(&r.Record)
 	if h == nil {
 		b.noteLate(r.PreparedTransactionOffset, "")
 		return nil
@@ -227,7 +242,7 @@ func (b *Builder) addEnd(r *read.LogRecord) error {
 
 func (b *Builder) addGiveUp(r *read.LogRecord) {
 	h, half := b.owner(&r.Record), halves.Of(&r.Record)
-	b.judge.foldHalf(&r.Record)
+	b.judge.foreign.Fold(&r.Record)
 	if h == nil {
 		key := halves.KeyOfOutcome(&r.Record)
 		b.noteLate(-1, key)
@@ -247,7 +262,6 @@ func (b *Builder) addGiveUp(r *read.LogRecord) {
 }
 
 func (b *Builder) addOp(r *read.LogRecord) error {
-	b.judge.foldHalf(&r.Record)
 	for number := range halves.Ended(&r.Record) {
 		h := b.byNumber[number]
 		if h == nil {
@@ -258,7 +272,10 @@ func (b *Builder) addOp(r *read.LogRecord) error {
 			isNamed := e.number == number || e.namesFirst && h.half.First == number
 			e.named = e.named || isNamed && r.QueueOffset >= b.judge.saved.Op
 		}
-		h.opPassed = h.opPassed || number == h.half.Number && r.QueueOffset < b.judge.trusted.Op
+		if number == h.half.Number {
+			h.closed = h.closed || r.QueueOffset >= b.judge.trusted.Op
+			h.opPassed = !h.closed
+		}
 		if err := b.mark(h, r); err != nil {
 			return err
 		}
@@ -290,7 +307,7 @@ func (b *Builder) retire(h *History) error {
 		return nil
 	}
 	old := b.ended[b.next]
-	b.ended[b.next], b.next, h.waits = h, (b.next+1)%window, true
+	b.ended[b.next], b.next, h.waits = h, (b.next+1)%len(b.ended), true
 	if old == nil {
 		return nil
 	}
@@ -304,14 +321,16 @@ func (b *Builder) retire(h *History) error {
 
 func (b *Builder) forget(h *History) {
 	b.hasLeft = true
-	delete(b.live, h)
+	b.count--
 	for _, e := range h.Events {
 		if e.IsMessage() || e.Kind == GiveUp {
 			delete(b.byAt, e.At)
 			dropIfOf(b.byNumber, e.number, h)
 		}
 	}
-	dropIfOf(b.byNumber, h.half.First, h)
+	if h.half.First >= 0 {
+		dropIfOf(b.byNumber, h.half.First, h)
+	}
 	if h.Half {
 		dropIfOf(b.byKey, h.half.Key, h)
 	}

@@ -76,6 +76,7 @@ type History struct {
 
 	half     halves.Half // the newest half message, as far as linking needs it
 	marked   bool        // an op message has followed
+	closed   bool        // the engine surely takes its newest copy for ended
 	opPassed bool        // the progress has passed the op message of its newest copy
 	waits    bool        // it is in the builder's window
 	first    [3]Event    // saves most transactions an allocation

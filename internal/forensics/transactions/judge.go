@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -29,14 +28,13 @@ type judge struct {
 	saved       halves.Progress // as RocketMQ reads it
 	trusted     halves.Progress // as our next opening leaves it
 	unsettled   int64
-	open        *halves.Set
 	foreign     halves.Foreign
 	foreignOpen map[int64]bool // by physical offset; set by finish
 }
 
 // newJudge returns a usable judge also after an error.
 func newJudge(ctx context.Context, d *read.Dir, report func(finding.Finding)) (*judge, error) {
-	j := &judge{dir: d, log: d.RecordReader(), clean: d.Clean(), damage: -1, table: newTable(ctx, d), open: halves.NewSet()}
+	j := &judge{dir: d, log: d.RecordReader(), clean: d.Clean(), damage: -1, table: newTable(ctx, d)}
 	j.log.Refresh()
 	if !j.clean && d.HasStateTable() {
 		j.restart = newRestart(ctx, d)
@@ -87,12 +85,6 @@ func (j *judge) close() {
 	j.table.close()
 }
 
-// foldHalf applies the engine's own rule for open half messages to the next record.
-func (j *judge) foldHalf(r *commitlog.Record) {
-	j.open.Fold(r, j.trusted, j.unsettled)
-	j.foreign.Fold(r)
-}
-
 func (j *judge) finish() {
 	j.foreignOpen = map[int64]bool{}
 	for _, h := range j.foreign.Open() {
@@ -100,9 +92,24 @@ func (j *judge) finish() {
 	}
 }
 
-// holdsOpen reports whether the engine takes the newest half message of a transaction for open.
+// holdsOpen reports whether the engine takes the newest half message of a transaction for open. Unless that is plain, it passes the
+// transaction's records through the engine's own rule.
 func (j *judge) holdsOpen(h *History) bool {
-	return h.Half && (j.open.Has(h.half.PhysicalOffset) || j.foreignOpen[h.half.PhysicalOffset])
+	switch {
+	case !h.Half:
+		return false
+	case h.half.Number < 0:
+		return j.foreignOpen[h.half.PhysicalOffset]
+	case h.closed, h.half.Number < j.trusted.Half:
+		return false
+	}
+	open := halves.NewSet()
+	for _, e := range h.Events {
+		if r, _ := j.log.At(e.At); r != nil { // a running store may have deleted it
+			open.Fold(r, j.trusted, j.unsettled)
+		}
+	}
+	return open.Last() != nil
 }
 
 // decide completes a history.

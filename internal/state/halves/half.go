@@ -116,6 +116,11 @@ func (h *Half) HasBodyOf(r *commitlog.Record) bool {
 	return uint32(sum) == r.BodyCRC
 }
 
+// IsRolledBackBy reports whether a rollback with a key ends the half message. A rollback has no body, so the checksum does not count.
+func (h *Half) IsRolledBackBy(r *commitlog.Record, key string) bool {
+	return key[0] != 0 && h.mayLeadTo(r) && h.hasUniqueKey() && h.Key[sumLength:] == key[sumLength:]
+}
+
 // Age returns the ms since the born time, or since the store time if the producer's clock is ahead.
 func (h *Half) Age(now int64) int64 {
 	if born := cmp.Or(h.Born, h.StoreTimestamp); now >= born {

@@ -80,9 +80,9 @@ func (s *Set) OutcomeOf(r *commitlog.Record) *Half {
 			return h
 		}
 	}
-	if key[0] != 0 && r.SysFlag.Transaction() == message.FlagRollback { // it has no body
+	if key[0] != 0 && r.SysFlag.Transaction() == message.FlagRollback {
 		for h := s.From(0); h != nil; h = s.From(h.Number + 1) {
-			if h.mayLeadTo(r) && h.hasUniqueKey() && h.Key[sumLength:] == key[sumLength:] {
+			if h.IsRolledBackBy(r, key) {
 				return h
 			}
 		}
@@ -95,9 +95,6 @@ func (s *Set) Get(number int64) *Half {
 	h, _ := s.open.Get(&Half{Number: number})
 	return h
 }
-
-// Has reports whether the half message at a physical offset is open.
-func (s *Set) Has(at int64) bool { return s.byAt[at] != nil }
 
 // Find returns the open copy of a half message's transaction, or nil.
 func (s *Set) Find(named *Half) *Half {
