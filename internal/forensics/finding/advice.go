@@ -207,7 +207,7 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	MissingRedo:       by("after a crash the transaction is forgotten, or open again", remedy.Rebuild),
 	PassedTransaction: by("open transactions are never delivered, or committed ones again", remedy.ReopenTransactions),
 	WrongRestart:      by("RocketMQ would lose or repeat their messages; rocketstore does not", remedy.Recover),
-	AskedAgain:        byHand("each further commit delivers the message again", "nothing if the producers answer; the verb tx --open lists them, and pending rollback stops the questions"),
+	AskedAgain:        byHand("a producer that answers with a commit delivers its message again", "the verb tx --open lists them; to stop the questions without a delivery, repeat each outcome with pending commit or pending rollback"),
 	GivenUp:           byHand("no consumer has got their messages", "the verb pending lists them, and pending commit delivers them"),
 	MissingConfig:     byHand("a broker starts without these topics, and groups without stored offsets lose their place", "copy the config folder from the original store or a backup, or create the topics again"),
 	MissingTopic:      byHand("consumers get no route to the topic", "create the topic on the broker with enough read queues, or restore config/topics.json from a backup"),

@@ -23,7 +23,7 @@ func (w *tracer) followTimer(r *read.LogRecord, waits, delivered bool) error {
 	}
 	for i := range w.copies {
 		if recall := &w.copies[i]; !delivered && message.Lookup(recall.Properties, timerindex.PropertyRecall) != nil {
-			return w.stepAt(r, "timer", StepBroken, "%s: the producer recalled it with the record at %d", archived.Describe(&r.Record), recall.PhysicalOffset)
+			return w.stepAt(r, "timer", StepBroken, "%s: it was recalled or cancelled by the record at %d", archived.Describe(&r.Record), recall.PhysicalOffset)
 		}
 	}
 	return w.stepAt(r, "timer", StepNote, "%s, was due %s", archived.Describe(&r.Record), finding.Time(t.Due))

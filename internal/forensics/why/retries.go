@@ -22,7 +22,7 @@ func isDeadLetter(r *read.LogRecord) bool {
 
 // isDeliverable reports whether a record is in an ordinary topic, for all its groups.
 func isDeliverable(r *read.LogRecord) bool {
-	return !read.IsTransit(string(r.Topic)) && r.SysFlag.Queued()
+	return !read.IsTransit(string(r.Topic)) && string(r.Topic) != names.GiveUpTopic && r.SysFlag.Queued()
 }
 
 // ownerOf returns the group of a retry, which may still wait in a delay level, or of a dead letter. It returns "" for other records.

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/traces"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/message"
@@ -104,6 +105,9 @@ func (t *timeline) addRecord(r *read.LogRecord, batch read.Batch) {
 		what, more = "delayed", ", level "+string(message.Lookup(r.Properties, message.PropertyDelay))+" for "+string(message.Lookup(r.Properties, message.PropertyRealTopic))
 	case topic == names.TimerTopic:
 		what = "given to the timer"
+		if timer, _ := timerindex.Parse(&r.Record); timer.Recall {
+			what = "timer cancelled"
+		}
 	case strings.HasPrefix(topic, names.RetryPrefix):
 		what, more = "retried", fmt.Sprintf(", retry %d", r.ReconsumeTimes)
 	case strings.HasPrefix(topic, names.DeadLetterPrefix):

@@ -144,10 +144,10 @@ func TestProgressPastTheEndOfTheHalfTopicIsSetBack(t *testing.T) {
 	s = inMemory(t, fsys, "4.9")
 	at, ok := s.ConsumerOffset(names.HalfTopic, names.TransactionGroup, 0)
 	require.True(t, ok)
-	require.EqualValues(t, 2, at)
+	require.Zero(t, at, "the log has no end of the first two")
 	put := prepare(t, s, 1)
 	open := openSet(t, s)
-	require.Len(t, open, 1)
-	require.Equal(t, put[0].PhysicalOffset, open[0].PhysicalOffset)
+	require.Len(t, open, 3)
+	require.Equal(t, put[0].PhysicalOffset, open[2].PhysicalOffset)
 	require.NoError(t, s.Close(t.Context()))
 }

@@ -69,7 +69,10 @@ func (w *Waiting) load(ctx context.Context, kind string, from int64) (finished f
 	default:
 		var waiting map[int64]*transactions.History
 		waiting, err = unfinishedTransactions(ctx, w.dir, finding.Ignore)
-		finished = func(r *commitlog.Record) bool { return waiting[r.PhysicalOffset] == nil }
+		finished = func(r *commitlog.Record) bool {
+			h := waiting[r.PhysicalOffset]
+			return h == nil || h.Outcome == transactions.Committed || h.Outcome == transactions.RolledBack
+		}
 	}
 	if err != nil {
 		return nil

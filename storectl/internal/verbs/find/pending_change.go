@@ -226,6 +226,9 @@ func (c *change) add(ctx context.Context, it *pending.Item) error {
 	r := &it.Record
 	c.selection.Chosen.CountKeys(&r.Record)
 	row := changeRow{PendingRow: listing.PendingRowOf(it), label: it.Label(), caveat: c.caveatFor(it)}
+	if it.Outcome == transactions.Committed || it.Outcome == transactions.RolledBack {
+		row.label = string(it.Outcome)
+	}
 	switch {
 	case it.Kind == pending.Delay:
 		row.Error = "a message in a delay level cannot be cancelled, because no format has a record for that; it will be delivered"
@@ -256,6 +259,8 @@ func (c *change) caveatFor(it *pending.Item) string {
 	switch {
 	case it.Kind == pending.Dead:
 		return "RocketMQ cannot mark a dead letter, so its tools and consumers still see these in their topic"
+	case it.Outcome == transactions.Committed:
+		return "a transaction that was committed before is not delivered again: only its checks end"
 	case it.Kind == pending.Transaction, string(it.Record.Topic) == names.TimerTopic:
 		return ""
 	case it.Kind == pending.GivenUp:
