@@ -53,6 +53,7 @@ var dirCalls = map[dirUse][]string{
 		"resend DIR --key key0 --in-place", "backup DIR file://NEW", "members recover DIR --plain",
 		"group reset DIR -g G -t GoldenNormal --to start", "group pause DIR -g G", "group resume DIR -g G", "group rate DIR -g G --per-second 1",
 		"group redrive DIR -g G", "group delete DIR -g G",
+		"pending commit DIR --key tx3", "pending rollback DIR --key tx3", "pending retry DIR --key retry2", "pending cancel DIR --key retry2",
 	},
 	putsMessage:  {"put DIR -t T --body b"},
 	servesPages:  {"serve DIR --listen 127.0.0.1:0"},

@@ -45,6 +45,13 @@ func TestAllVerbsAgreeOnTheTransactionsOfRocketMQ(t *testing.T) {
 			agreeOnTransactions(t, golden.UnpackMode(t, name))
 		})
 	}
+	t.Run("copies without a unique key", func(t *testing.T) {
+		t.Parallel()
+		list, _, status := rows[look.TxRow](t, "tx", golden.Unpack(t, "stale-crc/5.5.0"))
+		require.Zero(t, status)
+		require.Len(t, list, 4)
+		require.Equal(t, 8, list[0].Checks)
+	})
 	for _, name := range []string{"default", "rocksdbstore"} {
 		t.Run("newest/"+name, func(t *testing.T) {
 			t.Parallel()

@@ -39,9 +39,10 @@ type Builder struct {
 	byAt     map[int64]*History // by the physical offsets of its messages
 	byNumber map[int64]*History // by the queue offsets of its half messages
 	byKey    map[string]*History
-	ended    []*History // the window, as a ring
-	next     int        // in ended
-	hasLeft  bool       // a transaction has left the window
+	alike    map[likeness][]*History // see findAlike
+	ended    []*History              // the window, as a ring
+	next     int                     // in ended
+	hasLeft  bool                    // a transaction has left the window
 
 	late, held *lateRecords // nil unless a list walks
 }
@@ -163,6 +164,12 @@ func (b *Builder) addPrepared(r *read.LogRecord) {
 func (b *Builder) addHalf(r *read.LogRecord) {
 	half, e := halves.Of(&r.Record), eventOf(Begin, r)
 	h, isCopy := b.byKey[half.Key], half.Checks > 0 || half.First >= 0
+	if h == nil && half.Checks > 0 && half.First < 0 && !half.HasUniqueKey() {
+		if h = b.findAlike(likenessOf(&half, &r.Record), half.Checks); h != nil {
+			delete(b.byKey, h.half.Key)
+			b.byKey[half.Key], h.hasUnlinked = h, true
+		}
+	}
 	switch {
 	case h != nil && (h.Outcome == GivenUp || h.Outcome == Undecided) && half.Checks == 0 && (half.First < 0 || h.Outcome == GivenUp):
 		e.Kind, h.Outcome, h.marked = Again, Undecided, false
@@ -191,14 +198,22 @@ func (b *Builder) addHalf(r *read.LogRecord) {
 	}
 	h.half, h.At, h.Number, h.Checks = half, r.PhysicalOffset, r.QueueOffset, half.Checks
 	h.closed, h.opPassed = false, false
+	if len(h.Events) == 0 {
+		h.like = likenessOf(&half, &r.Record)
+		b.indexAlike(h)
+	}
 	h.Events, b.byAt[h.At] = append(h.Events, e), h
 }
 
 // owner returns the transaction that a commit, a rollback or a give-up ends, or nil.
 func (b *Builder) owner(r *commitlog.Record) *History {
 	h := b.byAt[r.PreparedTransactionOffset]
-	if halves.IsGivenUp(r) && halves.KeyOfOutcome(r) != halves.NoKey { // it names no offset, and 0 is that of the first record
-		h = nil
+	if halves.IsGivenUp(r) { // it names no offset, and 0 is that of the first record
+		if key := halves.KeyOfOutcome(r); key != halves.NoKey {
+			return b.byKey[key]
+		}
+		half := halves.Of(r)
+		return b.findAlike(likenessOf(&half, r), half.Checks+1)
 	}
 	// An import or a conversion may have moved half messages, so a physical offset alone proves nothing.
 	if h != nil && (!h.Half && r.SysFlag.Transaction() != 0 || h.Half && h.half.Born == r.BornTimestamp && h.half.HasBodyOf(r)) {
@@ -333,6 +348,7 @@ func (b *Builder) forget(h *History) {
 	}
 	if h.Half {
 		dropIfOf(b.byKey, h.half.Key, h)
+		b.forgetAlike(h)
 	}
 }
 

@@ -74,13 +74,16 @@ type History struct {
 	// Fault is set if the state table or the saved progress contradicts the log.
 	Fault *finding.Finding
 
-	half     halves.Half // the newest half message, as far as linking needs it
-	marked   bool        // an op message has followed
-	closed   bool        // the engine surely takes its newest copy for ended
-	opPassed bool        // the progress has passed the op message of its newest copy
-	waits    bool        // it is in the builder's window
-	first    [3]Event    // saves most transactions an allocation
-	noGroup  bool        // its prepared message names no producer group
+	half        halves.Half // the newest half message, as far as linking needs it
+	marked      bool        // an op message has followed
+	closed      bool        // the engine surely takes its newest copy for ended
+	like        likeness
+	hasUnlinked bool     // the engine cannot tell that its copies belong together
+	openAt      int64    // physical offset of the copy that the engine takes for open
+	opPassed    bool     // the progress has passed the op message of its newest copy
+	waits       bool     // it is in the builder's window
+	first       [3]Event // saves most transactions an allocation
+	noGroup     bool     // its prepared message names no producer group
 }
 
 // Reason is a statement with the place that shows it.

@@ -95,12 +95,13 @@ func (j *judge) finish() {
 // holdsOpen reports whether the engine takes the newest half message of a transaction for open. Unless that is plain, it passes the
 // transaction's records through the engine's own rule.
 func (j *judge) holdsOpen(h *History) bool {
+	h.openAt = h.half.PhysicalOffset
 	switch {
 	case !h.Half:
 		return false
 	case h.half.Number < 0:
 		return j.foreignOpen[h.half.PhysicalOffset]
-	case h.closed, h.half.Number < j.trusted.Half:
+	case h.closed && !h.hasUnlinked, h.half.Number < j.trusted.Half:
 		return false
 	}
 	open := halves.NewSet()
@@ -109,7 +110,11 @@ func (j *judge) holdsOpen(h *History) bool {
 			open.Fold(r, j.trusted, j.unsettled)
 		}
 	}
-	return open.Last() != nil
+	last := open.Last()
+	if last != nil {
+		h.openAt = last.PhysicalOffset
+	}
+	return last != nil
 }
 
 // decide completes a history.
@@ -124,6 +129,9 @@ func (j *judge) decide(h *History) error {
 func (j *judge) decideHalf(h *History) {
 	asked := slices.IndexFunc(h.Events, func(e Event) bool { return e.number >= max(0, j.saved.Half) && !e.named })
 	h.Open = j.holdsOpen(h)
+	if h.Open {
+		h.At = h.openAt
+	}
 	h.Asked = asked >= 0 || h.Open && h.half.Number < 0
 	file := j.dir.OffsetsFile
 	switch {
@@ -131,14 +139,12 @@ func (j *judge) decideHalf(h *History) {
 		h.AtRisk = h.Outcome == Undecided
 		h.Reason = Reason{Text: "the progress in " + file() + " has passed it, so RocketMQ never asks; rocketstore goes back to it", File: file()}
 	case h.Open && h.opPassed:
-		h.At = h.half.PhysicalOffset
 		h.Reason = Reason{Text: "the progress in " + file() + " has passed its op message, so the broker asks the producer again", File: file()}
 		h.Fault = &finding.Finding{
 			Kind: finding.PassedTransaction, Severity: finding.Warning, File: file(),
 			Text: fmt.Sprintf("the progress has passed the op message that ends the half message at %d, but not that half message", h.At),
 		}
 	case h.Open && h.Outcome != Undecided:
-		h.At = h.half.PhysicalOffset
 		h.Reason = j.reasonAt(h.At, "no op message ends its copy at %d, so the broker asks the producer again", h.At)
 	case h.Open:
 	case h.Outcome == Undecided && (h.At < j.log.Start() || h.half.Number < 0):

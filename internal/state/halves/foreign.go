@@ -108,7 +108,7 @@ func (f *Foreign) settle(r *commitlog.Record) {
 		if !h.mayLeadTo(r) {
 			continue
 		}
-		if !h.hasUniqueKey() || h.Key == KeyOfOutcome(r) {
+		if !h.HasUniqueKey() || h.Key == KeyOfOutcome(r) {
 			h.Settled = true
 		}
 	}

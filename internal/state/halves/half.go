@@ -99,8 +99,8 @@ func (h *Half) Original() int64 {
 	return h.Number
 }
 
-// hasUniqueKey reports whether Key comes from the producer's unique key. Otherwise it holds only the original's queue offset.
-func (h *Half) hasUniqueKey() bool { return h.Key[0] != 0 }
+// HasUniqueKey reports whether Key comes from the producer's unique key. Otherwise it holds only the original's queue offset.
+func (h *Half) HasUniqueKey() bool { return h.Key[0] != 0 }
 
 // mayLeadTo reports whether a record follows the half message and has its born time, as its copies and its outcome do.
 func (h *Half) mayLeadTo(r *commitlog.Record) bool {
@@ -109,7 +109,7 @@ func (h *Half) mayLeadTo(r *commitlog.Record) bool {
 
 // HasBodyOf reports whether a record can be a copy or an outcome of the half message, judging by its body's checksum.
 func (h *Half) HasBodyOf(r *commitlog.Record) bool {
-	if !h.hasUniqueKey() || r.SysFlag.Transaction() == message.FlagRollback { // that has no body
+	if !h.HasUniqueKey() || r.SysFlag.Transaction() == message.FlagRollback { // that has no body
 		return true
 	}
 	sum, _ := strconv.ParseUint(h.Key[:sumLength], 16, 32) // describe has written it
@@ -118,7 +118,7 @@ func (h *Half) HasBodyOf(r *commitlog.Record) bool {
 
 // IsRolledBackBy reports whether a rollback with a key ends the half message. A rollback has no body, so the checksum does not count.
 func (h *Half) IsRolledBackBy(r *commitlog.Record, key string) bool {
-	return key[0] != 0 && h.mayLeadTo(r) && h.hasUniqueKey() && h.Key[sumLength:] == key[sumLength:]
+	return key[0] != 0 && h.mayLeadTo(r) && h.HasUniqueKey() && h.Key[sumLength:] == key[sumLength:]
 }
 
 // Age returns the ms since the born time, or since the store time if the producer's clock is ahead.

@@ -76,7 +76,7 @@ func (s *Set) OutcomeOf(r *commitlog.Record) *Half {
 		if h == nil || !h.mayLeadTo(r) {
 			continue
 		}
-		if !h.hasUniqueKey() || h.Key == key {
+		if !h.HasUniqueKey() || h.Key == key {
 			return h
 		}
 	}

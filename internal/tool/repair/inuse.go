@@ -10,6 +10,7 @@ import (
 type writer struct {
 	pid  int    // -1: a hidden process of another user
 	name string // of the program, "" if not known
+	own  bool   // no other process writes, but this one does
 }
 
 // InUse returns the id of another process that has store files open or mapped for writing. It returns 0 if there is
@@ -17,6 +18,12 @@ type writer struct {
 func InUse(dir string) (int, error) {
 	w, _, err := findWriter(dir, nil)
 	return w.pid, err
+}
+
+// IsRunning reports whether any process writes to the store, also this one. sure is as in [CheckUnused].
+func IsRunning(dir string) (running, sure bool) {
+	w, sure, err := findWriter(dir, nil)
+	return w.pid != 0 || w.own, sure && err == nil
 }
 
 // CheckUnused returns an error that matches [mappedfile.ErrLocked] if another process has store files open or mapped

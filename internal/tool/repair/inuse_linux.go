@@ -45,14 +45,14 @@ func findWriter(dir string, logs []string) (w writer, sure bool, err error) {
 			own = true
 		default:
 			name, _ := os.ReadFile(filepath.Join(proc, "comm"))
-			return writer{pid, strings.TrimSpace(string(name))}, true, nil
+			return writer{pid: pid, name: strings.TrimSpace(string(name))}, true, nil
 		}
 	}
 	if !hidden {
-		return writer{}, true, nil
+		return writer{own: own}, true, nil
 	}
 	if own { // the lease test would detect this process
-		return writer{}, false, nil
+		return writer{own: true}, false, nil
 	}
 	return s.probeLeases()
 }

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"maps"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -70,6 +72,10 @@ func (f *finisher) finish(fsys mappedfile.FS) error {
 		}
 	}
 	if err := f.saveOffsets(fsys); err != nil {
+		return err
+	}
+	// Whether there is an older copy of the offsets depends on where the import was interrupted.
+	if err := fsys.Remove(config.ConsumerOffsetsFile + layout.Backup); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := f.saveDelays(fsys); err != nil {

@@ -112,8 +112,11 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*read.Dir) error) error
 		}
 		d.Store, d.TieredDir = store, a.Tiered
 		d.InUse = func() bool {
-			pid, _ := repair.InUse(name) // an archive has no writer
-			return pid != 0
+			if store.Archive {
+				return false
+			}
+			running, sure := repair.IsRunning(name)
+			return running || !sure && d.Exists(layout.Marker)
 		}
 		resolveRetriesIn(a, d)
 		return f(d)
