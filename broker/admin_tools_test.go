@@ -194,7 +194,8 @@ func TestAnAbandonedTransactionIsCheckedAgainOnRequest(t *testing.T) {
 		f := checks[len(checks)-1].Fields.Reader()
 		require.Equal(t, remoting.Success, p.send(endOf(f.Int64("tranStateTableOffset"), f.Int64("commitLogOffset"), 8)).Code)
 		require.Equal(t, []string{"open"}, bodies(t, p.pull(pulling{topic: "T", queue: 1})))
-		for r := range w.broker.Store().Messages(names.GiveUpTopic, 0, 0) { // it would arrive twice
+		for r, err := range w.broker.Store().Messages(names.GiveUpTopic, 0, 0) { // it would arrive twice
+			require.NoError(t, err)
 			p.call(remoting.SystemError, remoting.ResumeCheckHalfMessage, "msgId", message.OffsetID(r.StoreHost, r.PhysicalOffset))
 		}
 	})

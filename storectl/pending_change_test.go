@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -305,7 +306,7 @@ func TestPendingChangesMoreMessagesThanOneRequestHolds(t *testing.T) {
 	q, err := workqueue.Open(s, "Orders", "billing", nil)
 	require.NoError(t, err)
 	for i := range letters {
-		putKeyed(t, s, "Orders", fmt.Sprint(i), 0)
+		putKeyed(t, s, "Orders", strconv.Itoa(i), 0)
 	}
 	for rejected := 0; rejected < letters; {
 		jobs, err := q.Receive(ctx, 256)

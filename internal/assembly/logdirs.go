@@ -9,7 +9,7 @@ import (
 
 // place returns where the options put the store of dir.
 func (o *Options) place(dir string) storedir.Place {
-	return storedir.Place{Dir: dir, FS: o.FS, Draft: o.Wiring.Draft, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs}
+	return storedir.Place{Dir: dir, FS: o.FS, Draft: o.Draft, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs}
 }
 
 // makeLogDirs creates the log directories before the marker lists them. After that, a missing directory means an

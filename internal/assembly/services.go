@@ -26,6 +26,10 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
+func isOfTransactions(l recovery.Lost) bool {
+	return l.Topic == names.HalfTopic || l.Topic == names.OpTopic
+}
+
 // createServices creates the services, and lets them read their archives and the offsets of batches.
 func (s *opener) createServices() error {
 	store, checks := serviceStore{s.writer, s.Store}, s.opts.Checks
@@ -51,7 +55,7 @@ func (s *opener) createServices() error {
 	if s.tx == nil {
 		halves := halftx.New(store, halftx.Options{
 			Checks: checks, ReadOnly: s.Mode().OnlyReads(), Hold: s.Mode().Holds(), ReplayPostponed: s.replayPostponed(),
-			LostMessages: s.opts.Wiring.LostHalves || slices.ContainsFunc(s.report.Lost, func(l recovery.Lost) bool { return l.Topic == names.HalfTopic || l.Topic == names.OpTopic }),
+			LostMessages: s.opts.LostHalves || slices.ContainsFunc(s.report.Lost, isOfTransactions),
 		})
 		s.engine, halves.Timed = halves, s.timers.Committed
 	} else {

@@ -45,7 +45,7 @@ func (s *sample) add(h *transactions.History) {
 
 func newHistoryChecker(ctx context.Context, d *read.Dir, out *reporter) *historyChecker {
 	c := &historyChecker{dir: d, out: out, firstOpen: math.MaxInt64}
-	c.Builder, _ = transactions.NewBuilder(ctx, d, finding.Ignore, c.judge) // other parts report the files that cannot be read
+	c.Builder = transactions.NewBuilder(ctx, d, finding.Ignore, c.judge) // other parts report the files that cannot be read
 	c.Limit = maxHistories
 	return c
 }

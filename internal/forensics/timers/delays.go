@@ -150,8 +150,10 @@ func newReview(ctx context.Context, d *read.Dir, src *read.Source, tables *progr
 
 // endsAt reports whether the log has no record from a physical offset on.
 func endsAt(ctx context.Context, d *read.Dir, physical int64) bool {
-	for range d.Log(ctx, read.LogRange{From: max(0, physical)}, finding.Ignore) {
+	ends := true
+	d.WalkLog(ctx, read.LogRange{From: max(0, physical)}, finding.Ignore, func(*read.LogRecord, error) bool {
+		ends = false // also if a file cannot be read
 		return false
-	}
-	return true
+	})
+	return ends
 }

@@ -37,9 +37,9 @@ type lister struct {
 }
 
 func (l *lister) run(ctx context.Context, report func(finding.Finding)) error {
-	b, err := NewBuilder(ctx, l.dir, report, func(*History) error { return nil })
+	b := NewBuilder(ctx, l.dir, report, func(*History) error { return nil })
 	defer b.Close()
-	if err != nil {
+	if err := b.Err(); err != nil {
 		return err
 	}
 	b.ended, b.late = make([]*History, largeWindow), &lateRecords{map[int64]bool{}, map[string]bool{}}
@@ -52,9 +52,9 @@ func (l *lister) run(ctx context.Context, report func(finding.Finding)) error {
 	isComplete := !b.hasLeft || l.onlyUnfinished && len(b.late.keys) == 0
 	if !isComplete {
 		late := b.late
-		b, err = NewBuilder(ctx, l.dir, finding.Ignore, l.emit)
+		b = NewBuilder(ctx, l.dir, finding.Ignore, l.emit)
 		defer b.Close()
-		if err != nil {
+		if err := b.Err(); err != nil {
 			return err
 		}
 		b.ended, b.held = make([]*History, largeWindow), late

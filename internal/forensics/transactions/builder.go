@@ -32,6 +32,7 @@ type Builder struct {
 	Limit int
 
 	judge   *judge
+	err     error
 	done    func(*History) error
 	accepts func(*History) bool // nil accepts each new transaction
 
@@ -58,13 +59,16 @@ func (l *lateRecords) concern(h *History) bool {
 }
 
 // NewBuilder returns a builder that passes each history to done, once. It reports a damaged offsets file. Close it after use.
-func NewBuilder(ctx context.Context, d *read.Dir, report func(finding.Finding), done func(*History) error) (*Builder, error) {
+func NewBuilder(ctx context.Context, d *read.Dir, report func(finding.Finding), done func(*History) error) *Builder {
 	j, err := newJudge(ctx, d, report)
 	return &Builder{
-		judge: j, done: done, ended: make([]*History, smallWindow),
+		judge: j, err: err, done: done, ended: make([]*History, smallWindow),
 		byAt: map[int64]*History{}, byNumber: map[int64]*History{}, byKey: map[string]*History{},
-	}, err
+	}
 }
+
+// Err returns why the saved progress could not be read. The builder then takes it for 0.
+func (b *Builder) Err() error { return b.err }
 
 // Close releases the builder's files.
 func (b *Builder) Close() { b.judge.close() }

@@ -31,13 +31,14 @@ func Of(ctx context.Context, d *read.Dir, r *read.LogRecord, maxScan int64) (fou
 	if !IsPart(r) {
 		return nil, nil
 	}
-	b, err := NewBuilder(ctx, d, finding.Ignore, func(h *History) error {
+	b := NewBuilder(ctx, d, finding.Ignore, func(h *History) error {
 		if h.Has(r.PhysicalOffset) {
 			found = h
 		}
 		return nil
 	})
 	defer b.Close()
+	err := b.Err()
 	if err != nil {
 		return nil, err
 	}

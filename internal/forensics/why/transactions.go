@@ -93,7 +93,8 @@ func (w *tracer) followTransaction(ctx context.Context) error {
 func (w *tracer) archivedCommit(h *transactions.History) *read.LogRecord {
 	for i := range w.copies {
 		r := &w.copies[i]
-		if h.Half && h.Outcome != transactions.Committed && r.Archive != "" && !read.IsTransit(string(r.Topic)) && !(w.mayBeUndone(r) && h.Open) {
+		isCommit, isUndone := r.Archive != "" && !read.IsTransit(string(r.Topic)), h.Open && w.mayBeUndone(r)
+		if h.Half && h.Outcome != transactions.Committed && isCommit && !isUndone {
 			return r
 		}
 	}

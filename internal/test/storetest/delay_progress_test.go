@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -127,7 +128,7 @@ func (w *workshop) deliverTwoOfFour(bodies ...string) {
 func TestAWrongDelayProgressLosesAndRepeatsNothing(t *testing.T) {
 	files := map[string]string{"lost": "", "zeros": "\x00\x00", "mistyped": `{"offsetTable":{1:two}}`}
 	for _, offset := range []int{-7, 0, 1, 3, 4, 500} {
-		files[fmt.Sprint(offset)] = fmt.Sprintf(`{"offsetTable":{1:%d}}`, offset)
+		files[strconv.Itoa(offset)] = fmt.Sprintf(`{"offsetTable":{1:%d}}`, offset)
 	}
 	for name, file := range files {
 		for ending, end := range map[string]func(*workshop){"stop": (*workshop).stop, "kill": (*workshop).kill} {

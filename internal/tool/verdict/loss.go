@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
@@ -112,7 +113,7 @@ func (t totals) prepared() []string {
 	}
 	var places []string
 	for _, at := range t.Prepared[:min(len(t.Prepared), maxRanges)] {
-		places = append(places, fmt.Sprint(at))
+		places = append(places, strconv.FormatInt(at, 10))
 	}
 	if len(t.Prepared) > maxRanges {
 		places = append(places, "and later")

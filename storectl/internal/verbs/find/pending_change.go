@@ -53,11 +53,14 @@ func changeVerbs() []changeVerb {
 			"Ask the producer's database first: the message is dropped even if its local transaction has succeeded.",
 		},
 		{
-			pendingadmin.Retry, "retried", []string{pending.Dead, pending.Retrying}, "Give dead letters back to their group, and let failed jobs come now",
+			pendingadmin.Retry, "retried",
+			[]string{pending.Dead, pending.Retrying},
+			"Give dead letters back to their group, and let failed jobs come now",
 			"A dead letter reaches no other group, and begins with its first attempt. It leaves the list, and\ngroup redrive leaves it out.",
 		},
 		{
-			pendingadmin.Cancel, "cancelled", []string{pending.Timer, pending.Unacknowledged, pending.Retrying, pending.Retry, pending.Dead, pending.Delay},
+			pendingadmin.Cancel, "cancelled",
+			[]string{pending.Timer, pending.Unacknowledged, pending.Retrying, pending.Retry, pending.Dead, pending.Delay},
 			"End timers, jobs, retries and dead letters without delivering them",
 			"A job ends only for its group. A message of the kind delay cannot be cancelled.",
 		},
@@ -98,7 +101,7 @@ func (v changeVerb) command(a *cli.App) *cobra.Command {
 		Use: v.name + " DIR (FILTER... | --all) [--dry-run] [-n HOST:PORT]", Short: v.short, Long: v.short + ".\n" + v.more + changeHelp,
 		Args: cobra.ExactArgs(1), RunE: c.run,
 	}
-	c.pendingFlags.addTo(cmd, v.kinds)
+	c.addTo(cmd, v.kinds)
 	c.network.AddTo(cmd)
 	namesrv := cmd.Flag("namesrv")
 	namesrv.DefValue, namesrv.Usage = "", "go through the broker that runs on DIR; its name servers, HOST:PORT;…"

@@ -131,7 +131,7 @@ func reportMissing(a *cli.App, d *read.Dir, what, folder string) {
 		a.Remark("this store keeps transactions as half messages, and has no " + what)
 		return
 	}
-	for range transactions.Unfinished(a.Verb.Context(), d, finding.Ignore) {
+	for range readable(a, transactions.Unfinished(a.Verb.Context(), d, finding.Ignore)) {
 		a.Missing(fmt.Errorf("the %s is missing: %s has no files, although transactions are open; %s", what, folder,
 			remedy.Textf("%v rebuilds it", remedy.Run("recover")).TextFor(d.Store)))
 		return
