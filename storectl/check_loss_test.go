@@ -37,6 +37,7 @@ type place struct {
 type received struct {
 	physical int64
 	body     uint32 // its CRC
+	zeroed   bool   // its properties end with a zero, so it is not the message that was sent
 }
 
 // consume returns all that consumers get from a store.
@@ -50,7 +51,7 @@ func consume(t *testing.T, dir string) (all map[place]received) {
 		require.NoError(t, err)
 		for r, err := range s.Messages(q.Topic, q.QueueID, q.Min) {
 			if err == nil {
-				all[place{q.Topic, q.QueueID, r.QueueOffset}] = received{r.PhysicalOffset, crc32.ChecksumIEEE(r.Body)}
+				all[place{q.Topic, q.QueueID, r.QueueOffset}] = received{r.PhysicalOffset, crc32.ChecksumIEEE(r.Body), strings.HasSuffix(string(r.Properties), "\x00")}
 			}
 		}
 	}

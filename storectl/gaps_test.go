@@ -44,6 +44,7 @@ func TestRebuildFillsTheGapsOfTheLastFormat(t *testing.T) {
 			made := filepath.Join(golden.TempDir(t), "new")
 			output(t, 0, "rebuild", s.Dir, "--to", made)
 			require.NotContains(t, output(t, 0, "swap", s.Dir, "--from", made), "\nlost ")
+			output(t, map[string]int{"skip": cli.StatusFindings}[name], "recover", s.Dir) // the damage hides deliveries of delayed messages
 			output(t, 0, "check", s.Dir)
 			m := s.Model()
 			require.True(t, m.Dispatches())
@@ -154,7 +155,7 @@ func TestReadingVerbsTakeNoFillerForAMessage(t *testing.T) {
 		require.Equal(t, len(s.Of("Middle")), strings.Count(output(t, 0, verb, s.Dir, "--topic", "Middle", "--json"), "\n"), verb)
 	}
 	require.Equal(t, 1, strings.Count(output(t, 0, "queues", s.Dir, "--topic", "Middle"), "filler"))
-	require.Contains(t, output(t, cli.StatusFindings, "why", s.Dir, "Middle", "0", "5"), "a filler")
+	require.Contains(t, output(t, cli.StatusFindings, "why", s.Dir, "Middle", "0", "5"), "lost to damage")
 	require.Contains(t, output(t, 0, "explain", s.Dir, "consumequeue/Middle/0/00000000000000000000", "100"), "a filler")
 	other := *s
 	other.Dir = golden.Copy(t, s.Dir)

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -48,7 +49,7 @@ func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
 		t.Helper()
 		status, text, errOut := call(t, args...)
 		want := cli.StatusFine
-		if args[0] == "why" { // no group has read the message
+		if args[0] == "why" || slices.Contains(args, "cut") { // no group has read the message, and a cut loses some
 			want = cli.StatusFindings
 		}
 		require.Equal(t, want, status, "%s: %s%s", args, text, errOut)

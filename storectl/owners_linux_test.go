@@ -109,7 +109,7 @@ func TestVerbsWorkOnVolumesAndLeaveTheFilesToTheOwner(t *testing.T) {
 				require.NoError(t, os.WriteFile(filepath.Join(s.dir, "lines"), lines, 0o600))
 				require.NoError(t, os.Chown(filepath.Join(s.dir, "lines"), s.uid, s.gid))
 				for args := range strings.SplitSeq(c.verbs, "; ") {
-					require.NotContains(t, s.start(args).ends(cli.StatusFine), "/lost+found")
+					require.NotContains(t, s.start(args).ends(statusOf(args)), "/lost+found")
 					s.requireOwned()
 				}
 			})

@@ -53,6 +53,14 @@ func (p *process) await(text string) (rest string) {
 	return rest
 }
 
+// statusOf returns the exit status of a command that works. It is 1 if the command gives messages up.
+func statusOf(args string) int {
+	if strings.Contains(args, " skip") || strings.Contains(args, " cut") {
+		return 1
+	}
+	return 0
+}
+
 // ends waits for an exit status, and returns the output.
 func (p *process) ends(status int) string {
 	p.t.Helper()

@@ -83,7 +83,7 @@ func TestVerbsShareTheirSyncs(t *testing.T) {
 					master := startMaster(t, store)
 					line = strings.Replace(line, "MASTER", master, 1)
 				}
-				out := runCountingSyncs(newProcess(t, dir, line), &syncs)
+				out := runCountingSyncs(newProcess(t, dir, line), statusOf(line), &syncs)
 				require.Contains(t, out, strings.Replace(v.want, "N", items, 1))
 				t.Log(syncs.Load(), "syncs")
 				most := v.at10
@@ -163,7 +163,7 @@ func startCountingBroker(t *testing.T, syncs *atomic.Int64) (namesrv string) {
 }
 
 // runCountingSyncs runs a process to its successful end, and returns its output. The kernel reports each of its syncs.
-func runCountingSyncs(p *process, syncs *atomic.Int64) string {
+func runCountingSyncs(p *process, status int, syncs *atomic.Int64) string {
 	var listener int
 	var filterErr, startErr error
 	var starter, counter sync.WaitGroup
@@ -190,7 +190,7 @@ func runCountingSyncs(p *process, syncs *atomic.Int64) string {
 	defer counter.Wait()
 	defer ended.Store(true)
 	require.NoError(p.t, startErr)
-	return p.ends(0)
+	return p.ends(status)
 }
 
 // filterSyncs makes the syncs of this thread and its children wait for the returned descriptor; see seccomp_unotify(2).

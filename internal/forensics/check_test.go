@@ -53,6 +53,8 @@ func known() map[string]map[finding.Kind]int {
 		return m
 	}
 	return map[string]map[finding.Kind]int{
+		"rocketmq-3.1.4/abort":                        {finding.WrongRestart: 2},
+		"rocketmq-3.1.4/abort-lag":                    {finding.WrongRestart: 2, finding.WrongDelay: 1},
 		"rocketmq-3.1.4/abort-torn":                   {finding.BadSize: 1, finding.StateBehind: 1},
 		"rocketmq-3.1.4/abort-torn-props":             {finding.WrongUnit: 1},
 		"rocketmq-3.1.4/abort-torn-topic":             {finding.BadSize: 1, finding.StateBehind: 1},

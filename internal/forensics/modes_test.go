@@ -77,7 +77,8 @@ func TestEveryModeReadsAsTheRealBrokerReadsIt(t *testing.T) {
 			require.Empty(t, units)
 
 			for _, f := range check(t, d, checker.Options{}) {
-				if f.Kind == finding.ForeignFile || f.Severity != finding.Info {
+				lagsAfterKill := f.Kind == finding.WrongDelay && name == "rocksdb-killed-5.3.3" // it had not saved its last delivery
+				if f.Kind == finding.ForeignFile || f.Severity != finding.Info && !lagsAfterKill {
 					t.Error(f)
 				}
 			}

@@ -52,6 +52,9 @@ func newHistoryChecker(ctx context.Context, d *read.Dir, out *reporter) *history
 
 // judge takes in a complete history.
 func (c *historyChecker) judge(h *transactions.History) error {
+	if h.Half && c.Err() != nil { // without the progress, nobody knows what a broker does
+		return nil
+	}
 	if h.Fault != nil && !h.Half {
 		c.out.report(*h.Fault)
 	}

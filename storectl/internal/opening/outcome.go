@@ -125,8 +125,8 @@ const screenLines = 40
 // PrintOutcome prints what recovery did as text.
 func PrintOutcome(a *cli.App, out *Outcome) {
 	if out.Error != nil {
-		PrintLost(a, "lost", out.Lost, false)
 		a.Labeled("refused", "%s", out.Error.Text)
+		PrintLost(a, "lost", out.Lost, false)
 		return
 	}
 	printLastStop(a, out.Unclean)
