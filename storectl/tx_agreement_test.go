@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -52,11 +53,19 @@ func TestAllVerbsAgreeOnTheTransactionsOfRocketMQ(t *testing.T) {
 		require.Len(t, list, 4)
 		require.Equal(t, 8, list[0].Checks)
 	})
-	for _, name := range []string{"default", "rocksdbstore"} {
-		t.Run("newest/"+name, func(t *testing.T) {
-			t.Parallel()
-			require.NotEmpty(t, agreeOnTransactions(t, golden.UnpackNewest(t, name)).all)
-		})
+	for _, pattern := range []string{"deleted-topics/*", "shop-*/*", "stale-crc/3*", "../newest/*", "../archived/*"} {
+		const folder, suffix = "../testdata/stores/", ".tar.gz"
+		files, err := filepath.Glob(folder + pattern + suffix)
+		require.NoError(t, err)
+		require.NotEmpty(t, files, pattern)
+		for _, file := range files {
+			name, err := filepath.Rel(folder, strings.TrimSuffix(file, suffix))
+			require.NoError(t, err)
+			t.Run(filepath.ToSlash(name), func(t *testing.T) {
+				t.Parallel()
+				agreeOnTransactions(t, golden.Unpack(t, filepath.ToSlash(name)))
+			})
+		}
 	}
 }
 
