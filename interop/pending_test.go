@@ -4,6 +4,7 @@ package interop_test
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ func TestRealBrokersHonourWhatAnOperatorHasEnded(t *testing.T) {
 	t.Run("3.1.4", func(t *testing.T) {
 		t.Parallel()
 		storectl, dir, j := tool(t), t.TempDir(), startJVM(t, lines()[0])
-		settings := map[string]string{"tranRedoLogMapedFileSize": fmt.Sprint(txRedo), "checkTransactionMessageEnable": "true"}
+		settings := map[string]string{"tranRedoLogMapedFileSize": strconv.Itoa(txRedo), "checkTransactionMessageEnable": "true"}
 		b := &txBook{open: map[int64]*message.Message{}, group: map[int64]string{}}
 		j.open(t, dir, small, settings)
 		puts := j.put(t, []step{{prepared("java", 0)}, {prepared("java", 1)}, {prepared("java", 2)}})
@@ -48,7 +49,7 @@ func TestRealBrokersHonourWhatAnOperatorHasEnded(t *testing.T) {
 		awaitGivenUp := func(n int) {
 			eventually(t, answerTime, s.master, fmt.Sprint(n, " given-up transactions"), func() bool {
 				resp, err := s.request(pairMaster, remoting.GetMaxOffset, "topic=TRANS_CHECK_MAX_TIME_TOPIC queueId=0", nil)
-				return err == nil && resp.Fields.Get("offset") == fmt.Sprint(n)
+				return err == nil && resp.Fields.Get("offset") == strconv.Itoa(n)
 			})
 		}
 		impatient := map[string]string{"transactionCheckInterval": "500", "transactionTimeOut": "500", "transactionCheckMax": "1"}
