@@ -169,7 +169,8 @@ func (b *Builder) addHalf(r *read.LogRecord) {
 	half, e := halves.Of(&r.Record), eventOf(Begin, r)
 	h, isCopy := b.byKey[half.Key], half.Checks > 0 || half.First >= 0
 	if h == nil && half.Checks > 0 && half.First < 0 && !half.HasUniqueKey() {
-		if h = b.findAlike(likenessOf(&half, &r.Record), half.Checks); h != nil {
+		h = b.findAlike(likenessOf(&half, &r.Record), half.Checks)
+		if h != nil {
 			delete(b.byKey, h.half.Key)
 			b.byKey[half.Key], h.hasUnlinked = h, true
 		}
@@ -265,7 +266,8 @@ func (b *Builder) addGiveUp(r *read.LogRecord) {
 	if h == nil {
 		key := halves.KeyOfOutcome(&r.Record)
 		b.noteLate(-1, key)
-		if h = b.start(r, key); h == nil {
+		h = b.start(r, key)
+		if h == nil {
 			return
 		}
 		h.half.Born, h.half.Number = half.Born, math.MaxInt64

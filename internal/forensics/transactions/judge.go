@@ -177,7 +177,8 @@ func (j *judge) decidePrepared(h *History) error {
 		h.Number = row.Number
 	}
 	h.Asked = found && row.State == txstate.Prepared
-	if h.Fault = j.tableFault(h, &row, found); h.Fault != nil && found {
+	h.Fault = j.tableFault(h, &row, found)
+	if h.Fault != nil && found {
 		h.Reason.File, h.Reason.Offset = h.Fault.File, h.Fault.Offset
 	}
 	if j.restart != nil {
