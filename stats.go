@@ -45,8 +45,23 @@ type Stats struct {
 	Records int64
 	// Syncs counts the syncs of the log since Open.
 	Syncs int64
+	// JobCounts has an entry for each group and topic in which an attempt at a job has ended since Open.
+	JobCounts []JobCounts `json:",omitzero"`
 	// Backup describes the upload of [Options].Backup.
 	Backup BackupStats `json:",omitzero"`
+}
+
+// JobCounts counts what became of the jobs of one group in one topic since Open, in work queues and in RocketMQ's POP.
+// The counts outlast a closed queue and a change of leader. They end when the group or the topic is deleted.
+type JobCounts struct {
+	Topic, Group string
+	// Finished counts the acknowledged jobs.
+	Finished int64
+	// Failed counts the attempts that ended with Fail or Retry, or whose invisible time ran out.
+	// Postpone, Release and Reject do not count.
+	Failed int64
+	// Dead counts the jobs that became dead letters, after their last attempt or by Reject.
+	Dead int64
 }
 
 // BackupStats describes a continuous backup.
@@ -94,6 +109,9 @@ func (s *Store) Stats() Stats {
 	stats.LogBytes, stats.LogEnd, stats.Segments, stats.Syncs = end-start, end, int64(files.Segments), files.Syncs
 	stats.Unsynced, stats.Undispatched = max(0, end-s.core().Log().Flushed()), max(0, end-s.core().Dispatch().Offset.Load())
 	stats.Records = s.core().Dispatch().Records.Load()
+	for _, c := range s.core().Jobs().Counts() {
+		stats.JobCounts = append(stats.JobCounts, JobCounts{c.Topic, c.Name, c.Finished, c.Failed, c.Dead})
+	}
 	if s.core().Backup() != nil {
 		if stats.Backup = BackupStats(s.core().Backup().Status()); stats.Backup.Active {
 			stats.Backup.Behind = max(0, end-max(start, stats.Backup.Uploaded))

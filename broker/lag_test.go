@@ -48,3 +48,16 @@ func TestADeletedGroupHasNoLagEvenIfItsOffsetsStay(t *testing.T) {
 		w.start()
 	})
 }
+
+func TestADeletedGroupHasNoCountsOfJobsEvenIfItsOffsetsStay(t *testing.T) {
+	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.puts("T", "a")
+		p.ack(p.pop()[0])
+		counts := w.broker.Store().Stats().JobCounts
+		require.Len(t, counts, 1)
+		require.EqualValues(t, 1, counts[0].Finished)
+		p.expect(remoting.Success, with(remoting.DeleteSubscriptionGroup, "groupName", counts[0].Group))
+		require.Empty(t, w.broker.Store().Stats().JobCounts)
+	})
+}

@@ -18,7 +18,7 @@ func (c *Core) Lags(ctx context.Context) ([]groups.Status, error) {
 	return c.owner.Statuses(ctx, groups.WithRetries, slices.DeleteFunc(keys, gone)...)
 }
 
-// noteDeleted keeps the offsets and jobs that a deleted group leaves behind out of the lags.
+// noteDeleted keeps the offsets and jobs that a deleted group leaves behind out of the lags, and drops its counts of jobs.
 func (c *state) noteDeleted(ctx context.Context, name string) {
 	keys, _ := c.owner.Keys(ctx) // unreadable jobs must not prevent the deletion; the keys of the offsets are still there
 	withOffsets := map[string]bool{}
@@ -26,4 +26,5 @@ func (c *state) noteDeleted(ctx context.Context, name string) {
 		withOffsets[k.Name] = true
 	}
 	c.groups.NoteDeleted(name, withOffsets)
+	c.owner.Jobs.ForgetCounts(func(k pops.Key) bool { return k.Name == name })
 }

@@ -56,7 +56,7 @@ func (a *ackRun) add(ctx context.Context, position int, r *Receipt) {
 		a.left = append(a.left, position)
 		return
 	}
-	if a.AckInMemory(l.job) {
+	if a.ackInMemory(l.job) {
 		return
 	}
 	if a.edit == nil {

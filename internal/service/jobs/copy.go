@@ -176,6 +176,7 @@ func (e *Edit) AddCopy(of *Stored, m message.Message, topic string, attempts int
 	e.copies = append(e.copies, of.Origin.ID())
 	if topic == e.Group.DeadLetters() {
 		e.dead = true
+		e.tally.dead++
 	} else if !e.Retries {
 		e.Retries = topic != e.Group.Pulled().Topic
 	}
@@ -275,6 +276,7 @@ func (g *Group) expire(ctx context.Context, now int64) error {
 		if int64(e.bytes) > room { // one edit may be much of a small limit
 			g.SparesCopies = true
 		}
+		g.countTimeout(j)
 		switch {
 		case j.State == board.Cancelled:
 			g.Finish(j)

@@ -27,7 +27,8 @@ type Edit struct {
 	acks    []board.LazyAck
 	copies  []backlog.ID // the jobs that get a new record
 	effects []func()     // change the memory once the edit is stored
-	body    []byte       // room for a record of marks
+	tally   tally
+	body    []byte // room for a record of marks
 
 	bytes                  int         // of the copies and the texts of errors
 	records, Retries, dead bool        // what it adds; see Listing
@@ -192,6 +193,7 @@ func (e *Edit) end() {
 	}
 	e.succeeded = e.succeeded || stored
 	if e.succeeded {
+		e.Group.count(e.tally)
 		for _, effect := range e.effects {
 			effect()
 		}

@@ -36,6 +36,9 @@ type Group struct {
 	copiedTo      int64 // physical offset after its last retry copies, until a round has looked at them; or 0
 	warnedOfCrowd bool  // see isCrowded
 
+	counters *counters // nil before its first count
+	readAt   int64     // ms: when it was read from the log, or created
+
 	heldSince int64               // see pops.State.HeldSince
 	died      map[pops.Place]bool // the jobs whose process has died during their last attempt
 
@@ -58,7 +61,7 @@ type Group struct {
 }
 
 func (s *Service) newGroup(k pops.Key) *Group {
-	g := &Group{Key: k, shared: s.shared, ByKey: map[pops.QueueKey]*board.Queue{}, announcedAt: -1}
+	g := &Group{Key: k, shared: s.shared, ByKey: map[pops.QueueKey]*board.Queue{}, announcedAt: -1, readAt: s.Store.Now()}
 	g.OnChange, g.OnWork = g.markChanged, func() { g.queue.wake() }
 	g.QueueAt(pops.QueueKey{From: pops.FromRetry})
 	g.QueueAt(pops.QueueKey{From: pops.FromRetryV2})

@@ -192,6 +192,7 @@ func (s *Service) isTableCurrent() bool {
 func (s *Service) ForgetDeleted(name string, keys []pops.Key) {
 	s.Tables.ForgetUnentered(func(other string) bool { return other == name })
 	s.pulled.Delete(name)
+	s.ForgetCounts(func(k pops.Key) bool { return k.Name == name })
 	s.SaveForRocketMQ(s.offsets.isSaveCheap(0), keys...)
 	s.dropSpent(s.GroupsFor(keys))
 }

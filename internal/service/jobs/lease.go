@@ -195,7 +195,7 @@ func (l Lease) ackWithRoom(ctx context.Context) error {
 
 func (l Lease) ack(ctx context.Context) error {
 	return l.settle(ctx, func(g *Group, j *board.Job) error {
-		if g.AckInMemory(j) {
+		if g.ackInMemory(j) {
 			return nil
 		}
 		e, overtakes := g.NewEdit(), g.Overtakes(j)
@@ -212,6 +212,7 @@ func (l Lease) ack(ctx context.Context) error {
 func (e *Edit) ack(j *board.Job) {
 	overtakes := e.Group.Overtakes(j)
 	e.finish(j)
+	e.tally.finished++
 	if overtakes {
 		e.rememberOvertaker(j)
 	}
@@ -227,6 +228,7 @@ func (l Lease) retry(ctx context.Context, after time.Duration, lastError string)
 	return l.settle(ctx, func(g *Group, j *board.Job) error {
 		g.chooseCopies()
 		e := g.NewEdit()
+		e.tally.failed++
 		copyIsDue := after == 0 && g.NeedsCopy(j)
 		moved := false
 		if g.Exhausted(j) || copyIsDue {
@@ -379,6 +381,7 @@ func commitLeases(ctx context.Context, d *batches.Draft, leases []Lease) error {
 	for _, l := range leases[:n] {
 		if !l.job.Claimed { // else it is listed twice
 			e.finish(l.job)
+			e.tally.finished++
 		}
 	}
 	if err := e.seal(); err != nil {

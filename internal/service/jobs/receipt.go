@@ -109,6 +109,7 @@ func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err erro
 		a := board.AttemptRecord{Tries: j.Tries, Deadline: now + millis(d)}
 		if j.IsRenewed() { // such a worker has no other reason
 			a.Waits = board.ForRetry
+			e.tally.failed++
 		}
 		e.Record(j, a)
 		e.Then(func() { j.EndReceipt(r.Time) })

@@ -180,6 +180,10 @@ func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(top
 				topics = append(topics, k.TopicOf(pops.FromRetry))
 			}
 		}
-		return whilePaused(ctx, groups, func() error { return remove(topics) })
+		if err := whilePaused(ctx, groups, func() error { return remove(topics) }); err != nil {
+			return err
+		}
+		s.ForgetCounts(func(k pops.Key) bool { return k.Topic == topic })
+		return nil
 	})
 }

@@ -108,9 +108,10 @@ type shared struct {
 	lostAt     atomic.Int64               // physical offset after the last pops.MarkLost, until a scan has read it; or 0
 	newest     atomic.Pointer[pops.Point] // the last check point, or nil
 
-	copied    copiedJobs
-	agenda    agenda
-	audiences audiences
+	copied      copiedJobs
+	agenda      agenda
+	audiences   audiences
+	allCounters sync.Map // pops.Key to *counters
 
 	// surveying is held to use the fields below.
 	surveying    service.Turn

@@ -110,12 +110,15 @@ func collectBroker(out sink, s *broker.Stats) {
 	out.to <- prometheus.MustNewConstHistogram(puts, uint64(s.Puts.Count()), s.PutTime.Seconds(), putBuckets(s))
 }
 
-// collectStore sends what the store has yet to deliver and to upload.
+// collectStore sends what the store has yet to deliver and to upload, and its counts of jobs.
 func collectStore(out sink, s *rocketstore.Stats) {
 	out.gauge("timers_waiting", "Timed messages that wait.", float64(s.Timers))
 	out.gauge("timer_oldest_seconds", "Age of the oldest waiting timer's record, or 0.", s.OldestTimer.Seconds())
 	out.gauge("timer_lag_seconds", "How long the earliest timer is overdue, or 0.", s.TimerLag.Seconds())
 	out.gauge("jobs_in_flight", "Jobs of work queues that are handed out or wait for a retry.", float64(s.Jobs))
 	out.gauge("job_oldest_seconds", "How long ago the oldest job in flight was handed out, or 0.", s.OldestJob.Seconds())
+	for _, c := range s.JobCounts {
+		collectJobCounts(out, c)
+	}
 	collectBackup(out.to, s.Backup)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 )
 
@@ -42,6 +43,13 @@ func collectLag(out sink, l *broker.Backlog) {
 	out.gauge("consumer_retrying_messages", "Messages that wait for another attempt.", float64(l.Retrying))
 	out.gauge("consumer_oldest_seconds", "Age of the oldest unfinished message, or 0.", oldest.Seconds())
 	out.counter("consumer_missed_messages_total", "Messages that retention took before the group had finished them.", float64(l.Missed))
+}
+
+func collectJobCounts(out sink, c rocketstore.JobCounts) {
+	out = out.with("group", c.Group).with("topic", c.Topic)
+	out.counter("jobs_finished_total", "Jobs and popped messages that were acknowledged.", float64(c.Finished))
+	out.counter("job_attempts_failed_total", "Attempts that failed, or whose invisible time ran out.", float64(c.Failed))
+	out.counter("jobs_dead_total", "Jobs and popped messages that became dead letters.", float64(c.Dead))
 }
 
 func collectDeadLetters(out sink, group string, n int64) {

@@ -88,6 +88,24 @@ func TestMetricsShowWhatTheStoreHasYetToDeliver(t *testing.T) {
 	require.Subset(t, got, map[string]float64{"timers_waiting": 1, "timer_oldest_seconds": 7, "timer_lag_seconds": 0, "jobs_in_flight": 1, "job_oldest_seconds": 3})
 }
 
+func TestMetricsCountTheJobsOfEachGroupAndTopic(t *testing.T) {
+	stats := rocketstore.Stats{JobCounts: []rocketstore.JobCounts{{Topic: "T", Group: "team\xd4", Finished: 3, Failed: 2, Dead: 1}}}
+	registry := prometheus.NewPedanticRegistry()
+	require.NoError(t, registry.Register(prometheus.CollectorFunc(func(metrics chan<- prometheus.Metric) { collectStore(sink{to: metrics}, &stats) })))
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	got := map[string]float64{}
+	for _, f := range families {
+		name, m := f.GetName(), f.GetMetric()[0]
+		for _, l := range m.GetLabel() {
+			name += " " + l.GetName() + "=" + l.GetValue()
+		}
+		got[name] = m.GetCounter().GetValue()
+	}
+	const labels = ` group=team\xd4 topic=T`
+	require.Subset(t, got, map[string]float64{"jobs_finished_total" + labels: 3, "job_attempts_failed_total" + labels: 2, "jobs_dead_total" + labels: 1})
+}
+
 func TestLabelsAreReadable(t *testing.T) {
 	for name, want := range map[string]string{"team": "team", "Käufer": "Käufer", "team\xd4": `team\xd4`, `a\b`: `a\\b`} {
 		require.Equal(t, want, label(name))
@@ -103,6 +121,7 @@ func TestReleasedMetricsAreStillThere(t *testing.T) {
 		collectBroker(out, &broker.Stats{Requests: codes, Refusals: codes})
 		collectLag(out, &broker.Backlog{Group: "G", Topic: "T"})
 		collectDeadLetters(out, "G", 1)
+		collectJobCounts(out, rocketstore.JobCounts{Group: "G", Topic: "T"})
 		collectStore(out, &rocketstore.Stats{Backup: rocketstore.BackupStats{Active: true}})
 		collectMember(metrics, &replicated.Status{Role: replicated.Leader, Peers: []replicated.Peer{{Addr: "a:1"}}})
 		collectNameServer(metrics, namesrv.Stats{Requests: codes})
