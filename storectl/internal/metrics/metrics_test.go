@@ -98,7 +98,7 @@ func TestMetricsCountTheJobsOfEachGroupAndTopic(t *testing.T) {
 	for _, f := range families {
 		name, m := f.GetName(), f.GetMetric()[0]
 		for _, l := range m.GetLabel() {
-			name += " " + l.GetName() + "=" + l.GetValue()
+			name = fmt.Sprintf("%s %s=%s", name, l.GetName(), l.GetValue())
 		}
 		got[name] = m.GetCounter().GetValue()
 	}
