@@ -65,18 +65,19 @@ func (r retainedStore) StaleBytes() int64 { return r.store.removals.StaleBytes()
 
 func (r retainedStore) MayLeave() bool { return r.store.Mode() == Writer && r.store.backup == nil }
 
-func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
+func (r retainedStore) LeaveSegment(ctx context.Context, start int64) (int64, error) {
 	s := r.store
 	if s.Mode() != Writer { // a group stops earlier, while it still has room
-		return nil
+		return 0, nil
 	}
 	if err := s.reserve.Do(reserve.Removal, func() error { return s.log.LeaveSegment(start) }); err != nil {
-		return err
+		return 0, err
 	}
-	if err := s.batches.Touch(ctx); err != nil {
-		return err
+	written, err := s.batches.Touch(ctx)
+	if err != nil {
+		return 0, err
 	}
-	return s.WaitWritten(ctx)
+	return written, s.WaitWritten(ctx)
 }
 
 func (r retainedStore) LastRemoval() int64 { return r.store.removals.LastRemoval() }

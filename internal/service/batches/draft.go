@@ -34,16 +34,19 @@ func (l *Service) NewDraft() *Draft {
 	return d
 }
 
-// Touch stores a batch that has only an empty trailer.
-func (l *Service) Touch(ctx context.Context) error {
+// Touch stores a batch that has only an empty trailer, and returns its bytes in the log.
+func (l *Service) Touch(ctx context.Context) (int64, error) {
 	d := l.NewDraft()
 	defer d.Release()
 	d.Hurry()
 	d.MayUse(reserve.Removal)
 	if err := d.Add(&message.Message{Topic: names.BatchTopic, QueueID: batchlog.TrailerQueue, Body: d.AppendTo(nil)}); err != nil {
-		return err
+		return 0, err
 	}
-	return d.Commit(ctx)
+	if err := d.Commit(ctx); err != nil {
+		return 0, err
+	}
+	return d.End() - d.change.Results[0].PhysicalOffset, nil
 }
 
 // maxKept is the size in bytes up to which the memory of a draft is used again.

@@ -33,7 +33,7 @@ func (r *Retainer) ageLastSegment(ctx context.Context, run *expiry) error {
 	case !r.leavesCheaply(), !isOnly:
 		return nil
 	}
-	if err := r.store.LeaveSegment(ctx, f.Start); err != nil {
+	if err := r.leave(ctx, f); err != nil {
 		return err
 	}
 	whole := run.demand
@@ -111,7 +111,7 @@ func (r *Retainer) onlySegment() (f mappedfile.SegmentInfo, ok bool) {
 func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	f, ok := r.onlySegment()
 	short := r.lacksRoom() || r.passesStop()
-	isUnchanged := r.files.Log.Queue().Written() == r.leftAt // it holds only what the last run has written
+	isUnchanged := r.files.Log.Queue().Written() == r.leftAt // leaving it would gain nothing, again and again
 	if !ok || !short || isUnchanged {
 		return nil
 	}
@@ -123,8 +123,17 @@ func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	if !leaves {
 		return nil
 	}
-	run.left = true
-	return r.store.LeaveSegment(ctx, f.Start)
+	return r.leave(ctx, f)
+}
+
+// leave ends a segment and begins the next. Others write meanwhile, and their records may make the next segment worth leaving too.
+// So leftAt counts only retention's own bytes.
+func (r *Retainer) leave(ctx context.Context, f mappedfile.SegmentInfo) error {
+	written, err := r.store.LeaveSegment(ctx, f.Start)
+	if written > 0 {
+		r.leftAt = r.endOf(f) + written
+	}
+	return err
 }
 
 func (r *Retainer) isWorthLeaving(ctx context.Context, run *expiry, f mappedfile.SegmentInfo) bool {

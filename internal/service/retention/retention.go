@@ -77,7 +77,8 @@ type Store interface {
 	// MayLeave reports whether the store appends by itself, and neither a broker group nor a backup copies its log.
 	MayLeave() bool
 	// LeaveSegment ends a segment and begins the next with the reserve, unless the store must not append by itself.
-	LeaveSegment(ctx context.Context, start int64) error
+	// It returns the bytes that it has written to the next segment.
+	LeaveSegment(ctx context.Context, start int64) (int64, error)
 	// Tidy asks those who keep files of their own to free what they can, soon.
 	Tidy()
 	// IsTidying reports whether that is likely to free much more.
@@ -158,7 +159,7 @@ type Retainer struct {
 	swept           time.Time // last removal of emptied queues
 	ages            *reader.SegmentAges
 	sweptTo         int64           // log start at which a limit last removed them, or -1
-	leftAt          int64           // end of the log after the last run that has left its only segment
+	leftAt          int64           // end of the log if nobody has written since it last left a segment
 	rest            time.Time       // until then, only a request or a limit looks for dead bytes
 	unreadable      map[uint64]bool // the kept files that could not be written again, by their Sum
 	keptFor         string          // the last Result.KeptFor that was logged

@@ -53,7 +53,6 @@ type expiry struct {
 	asked     bool          // by Store.Expire: trim and count completely
 	dry       bool          // change nothing
 
-	left         bool                      // the log has left its only segment for this run
 	segments     int                       // that are deleted so far
 	waits        bool                      // KeptFor names a reader
 	keptForGroup bool                      // KeptFor names a consumer group
@@ -72,9 +71,6 @@ func (r *Retainer) expire(ctx context.Context, run *expiry) (err error) {
 	errs := []error{r.deleteLog(ctx, run)}
 	if full && len(run.Files) > 0 && !r.Rules().KeepQueues {
 		run.sweep = true
-	}
-	if run.left && len(run.Files) > 0 {
-		r.leftAt = r.files.Log.Queue().Written()
 	}
 	run.LogStart, _ = r.files.Log.Bounds()
 	// A segment that could not be removed returns at the next opening, and then needs its units and keys.

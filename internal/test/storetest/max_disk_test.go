@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -205,6 +206,28 @@ func TestDeletedKeysAndValuesEndMaxDisk(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestValuesThatAreDeletedDuringAPassEndMaxDisk(t *testing.T) {
+	var passes faultfs.Gate
+	inDepot(t, func(o *rocketstore.Options) {
+		limitedTo(2<<20, "")(o)
+		o.Retention.OnDelete = func([]string) { passes.Wait() }
+	}, func(d *depot) {
+		n := 0
+		for d.commit(func(b *rocketstore.Batch) { b.SetValue(strconv.Itoa(n), make([]byte, 16_000)) }) == nil {
+			n++
+		}
+		time.Sleep(time.Minute)
+		passes.Shut()
+		for i := range n { // after the first few, the log leaves its only segment
+			require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.DeleteValue(strconv.Itoa(i)) }))
+			time.Sleep(time.Second)
+		}
+		passes.Open()
+		time.Sleep(time.Minute)
+		require.NoError(d, d.tryPut())
+	})
 }
 
 func TestABurstOfNewTopicsStaysWithinMaxDisk(t *testing.T) {
