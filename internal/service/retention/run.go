@@ -124,8 +124,11 @@ func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 // makePasses makes passes while they free something, and a limit wants more.
 func (r *Retainer) makePasses(ctx context.Context, run *expiry) error {
 	for end := r.files.Log.Queue().Written(); ; { // puts must not keep the run going for ever
-		before := len(run.Files)
+		before, stale := len(run.Files), r.store.StaleBytes()
 		err := r.pass(ctx, run)
+		if stale-max(0, r.store.StaleBytes()) > r.slack() { // the next pass must not take messages for room that exists
+			r.measure(true)
+		}
 		start, _ := r.files.Log.Bounds()
 		if err != nil || len(run.Files) == before || start >= end || !run.mayDelete(1) || run.demand().excess <= 0 {
 			return err

@@ -230,6 +230,48 @@ func TestValuesThatAreDeletedDuringAPassEndMaxDisk(t *testing.T) {
 	})
 }
 
+func TestTheRoomOfDeletedValuesSparesTheNextSegment(t *testing.T) {
+	var passes faultfs.Gate
+	inDepot(t, func(o *rocketstore.Options) {
+		limitedTo(2<<20, "")(o)
+		o.Retention.OnDelete = func([]string) { passes.Wait() }
+	}, func(d *depot) {
+		putUntilGone := func(physical int64) {
+			for d.start() <= physical {
+				require.NoError(d, d.tryPut())
+				synctest.Wait()
+			}
+		}
+		const values = 50
+		for i := range values {
+			require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.SetValue(strconv.Itoa(i), make([]byte, 16_000)) }))
+		}
+		_, end := d.Bounds()
+		putUntilGone(end)
+		require.NoError(d, d.commit(func(b *rocketstore.Batch) {
+			for i := range values {
+				b.DeleteValue(strconv.Itoa(i))
+			}
+		}))
+		_, end = d.Bounds()
+		putUntilGone(end - d.Layout().SegmentSize)
+		passes.Shut()
+		putUntilGone(end)
+		start := d.start()
+		go func() {
+			synctest.Wait() // the batch waits for room
+			passes.Open()
+		}()
+		require.NoError(d, d.commit(func(b *rocketstore.Batch) {
+			for range 50 {
+				b.Put(&message.Message{Topic: "Busy", Body: make([]byte, 4000)})
+			}
+		}))
+		synctest.Wait()
+		require.Equal(d, start, d.start())
+	})
+}
+
 func TestABurstOfNewTopicsStaysWithinMaxDisk(t *testing.T) {
 	const limit = 2 << 20
 	inDepot(t, limitedTo(limit, ""), func(d *depot) {
