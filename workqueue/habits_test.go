@@ -2,7 +2,9 @@ package workqueue_test
 
 import (
 	"fmt"
+	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -76,25 +78,102 @@ func TestAGroupRemembersItsOrderAndItsAttempts(t *testing.T) {
 	}
 }
 
-func TestALargeTableGetsTheOrderBeforeTheFirstRecordedJob(t *testing.T) {
+// openLargeStore opens a store whose table of groups is too large to be saved for each new queue.
+func (r *rig) openLargeStore(groups int) {
+	var table config.SubscriptionGroups
+	for i := range groups {
+		name := fmt.Sprint("other", i)
+		table.Table.Set(name, config.NewGroup(name))
+	}
+	r.openStore()
+	r.ok(r.store.SaveTable(&table))
+	synctest.Wait() // the first tick comes at once
+}
+
+// savedHabits returns the group's attributes in the file.
+func (r *rig) savedHabits() map[string]string {
+	var table config.SubscriptionGroups
+	r.loadTable(&table)
+	if g, known := table.Table.Get(group); known {
+		return maps.Collect(g.Attributes.All())
+	}
+	return nil
+}
+
+// recoverStore kills the store, and then opens and closes it as storectl recover does.
+func (r *rig) recoverStore() {
+	r.ok(r.store.Abandon())
+	r.options.HoldDelayed = true
+	r.openStore()
+	r.ok(r.store.Close(r.ctx))
+	r.options.HoldDelayed = false
+}
+
+func TestHabitsThatALargeTableLacksSurviveAKill(t *testing.T) {
+	for name, reopen := range map[string]func(*rig){
+		"a kill":    (*rig).kill,
+		"two kills": func(r *rig) { r.kill(); r.kill() },
+		"recover":   func(r *rig) { r.recoverStore(); r.start() },
+		"an export": func(r *rig) { r.ok(r.store.Abandon()); r.ok(r.move()); r.start() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				r.openLargeStore(11)
+				r.rules = workqueue.Options{OrderByKey: true, MaxAttempts: 2}
+				r.openQueue(topic, group)
+				r.ok(r.queue.Close(r.ctx))
+				r.rules = workqueue.Options{}
+				r.openQueue(topic, group)
+				r.putSteps("create", "update")
+				r.ok(r.expect("create", 1).Retry(r.ctx, time.Hour))
+				require.Empty(r, r.savedHabits())
+				reopen(r)
+				require.Empty(r, r.drain())
+				r.jump(time.Hour)
+				r.ok(r.expect("create", 2).Retry(r.ctx, time.Hour))
+				require.Equal(r, []string{"update"}, r.drain())
+				require.Len(r, r.savedHabits(), 3)
+			})
+		})
+	}
+}
+
+func TestAToolProtectsJobsThatALargeTableDoesNotKnow(t *testing.T) {
 	bubble(t, func(r *rig) {
-		var table config.SubscriptionGroups
-		for i := range 11 {
-			name := fmt.Sprint("other", i)
-			table.Table.Set(name, config.NewGroup(name))
-		}
+		r.openLargeStore(11)
+		r.openQueue(topic, group)
+		r.put(0, "unread")
+		r.ok(r.store.Abandon())
+		require.Empty(r, r.savedHabits())
+		r.options.HoldDelayed = true
 		r.openStore()
-		r.ok(r.store.SaveTable(&table))
-		r.rules.OrderByKey = true
-		r.openQueue(topic, group)
-		r.ok(r.queue.Close(r.ctx))
-		r.rules.OrderByKey = false
-		r.openQueue(topic, group)
-		r.putSteps("create", "update")
-		r.ok(r.expect("create", 1).Retry(r.ctx, time.Hour))
-		r.kill()
-		require.Empty(r, r.drain())
+		r.expire()
+		r.ok(r.store.Close(r.ctx))
+		r.options.HoldDelayed = false
+		r.start()
+		require.Equal(r, []string{"unread"}, r.drain())
 	})
+}
+
+func TestTheLogDoesNotBringBackAnOrderThatHasEnded(t *testing.T) {
+	for name, end := range map[string]func(r *rig) error{
+		"DropOrder": func(r *rig) error { return r.store.ConsumerGroup(group).DropOrder(r.ctx, topic) },
+		"Delete":    func(r *rig) error { return r.store.ConsumerGroup(group).Delete(r.ctx) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				r.openLargeStore(11)
+				r.putSteps("create", "update")
+				r.rules.OrderByKey = true
+				r.openQueue(topic, group)
+				r.ok(r.queue.Close(r.ctx))
+				r.ok(end(r))
+				r.rules.OrderByKey = false
+				r.kill()
+				require.Len(r, r.receive(2), 2)
+			})
+		})
+	}
 }
 
 func TestATableThatTheProgramKeepsGetsTheOrderAtClose(t *testing.T) {

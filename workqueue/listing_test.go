@@ -94,3 +94,16 @@ func TestRocketMQKnowsTheGroupAfterAKillAtAnyStep(t *testing.T) {
 		})
 	}
 }
+
+func TestRecoverCompletesLargeTablesAfterAKill(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.openLargeStore(11)
+		r.openQueue(topic, group)
+		r.put(2, "a", "b")
+		r.ok(r.expect("a", 1).Retry(r.ctx, time.Hour))
+		r.ok(r.expect("b", 1).Reject(r.ctx))
+		require.Empty(r, r.listedRetryTopics())
+		r.recoverStore()
+		require.Equal(r, 2, r.requireKnownToRocketMQ(r.disk))
+	})
+}

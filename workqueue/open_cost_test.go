@@ -202,6 +202,36 @@ func TestOpeningTenTimesTheGroupsCostsTenTimesAsMuch(t *testing.T) {
 	}
 }
 
+func TestUsingTenTimesTheQueuesCostsTenTimesAsMuch(t *testing.T) {
+	for name, groupOf := range map[string]func(topic string) string{
+		"one group":   func(string) string { return group },
+		"many groups": func(topic string) string { return topic },
+	} {
+		t.Run(name, func(t *testing.T) {
+			cost := func(n int) (spent effort) {
+				bubble(t, func(r *rig) {
+					measure := r.watchEffort()
+					r.options.QueueSegmentSize = 2000
+					r.rules = workqueue.Options{OrderByKey: true, MaxAttempts: 3}
+					r.openStore()
+					spent = measure(func() {
+						for i := range n {
+							name := fmt.Sprint("Queue", i)
+							r.openQueue(name, groupOf(name))
+							r.send(&message.Message{Topic: name})
+							r.ok(r.expect("", 1).Retry(r.ctx, time.Hour))
+						}
+						time.Sleep(time.Second)
+					})
+					require.Len(r, r.listedRetryTopics(), n)
+				})
+				return spent
+			}
+			cost(200).requireAtMost(t, 10, cost(20))
+		})
+	}
+}
+
 func TestDeletedGroupsDoNotSlowTheNextOnes(t *testing.T) {
 	longtest.Only(t)
 	cost := func(deleted int) (spent effort) {

@@ -27,6 +27,7 @@ func (s *Store) createJobs() {
 	s.groups = groups.New(groupsStore{store}, s.topicTable, s.opts.Logger)
 	tables := listing.New(jobsStore{store}, listing.Options{
 		FS: s.fsys, Reserve: s.reserve, IsDeleted: s.removals.IsDeleted, Lock: s.topicTable, Files: store, EditGroups: s.groups.EditTable,
+		Shared: s.sharesTables(),
 	})
 	s.jobs = jobs.New(jobsStore{store}, s.batches, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.removals, Hold: s.Mode().Holds() || s.Mode().OnlyReads(), Tables: tables,

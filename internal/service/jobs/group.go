@@ -52,6 +52,7 @@ type Group struct {
 	worked      bool  // it has been open
 	takenOver   int64 // the sum of the ends of its pull retry queues, when it last took their retries
 	listed      listed
+	lacksHabits bool // its new habits are not in the log, so they cannot wait for a tick
 
 	written  int64         // physical offset after the last stored edit; whoever answers a caller waits for its sync, without mu
 	keptEdit *Edit         // see spareEdit

@@ -189,8 +189,9 @@ func (s *Service) isTableCurrent() bool {
 }
 
 // ForgetDeleted follows the deletion of a group, which had some keys. The caller holds the turn.
-func (s *Service) ForgetDeleted(name string, keys []pops.Key) {
+func (s *Service) ForgetDeleted(ctx context.Context, name string, keys []pops.Key) {
 	s.Tables.ForgetUnentered(func(other string) bool { return other == name })
+	s.Complain(s.endHabits(context.WithoutCancel(ctx)))
 	s.pulled.Delete(name)
 	s.ForgetCounts(func(k pops.Key) bool { return k.Name == name })
 	s.SaveForRocketMQ(s.offsets.isSaveCheap(0), keys...)
@@ -270,6 +271,9 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	}
 	found, err := s.scan(ctx, len(add) > 0) // workers must be able to make room
 	if err != nil {
+		return nil, err
+	}
+	if err := s.reviewCopy(ctx); err != nil {
 		return nil, err
 	}
 	for _, k := range add {

@@ -30,10 +30,17 @@ func (g *Group) listing() listing.Listing {
 	return l
 }
 
-// list saves a listing, unless that is done. It releases mu meanwhile. Jobs must go on without it, so a failure is logged.
+// list saves a listing, or leaves it to a write that many groups share. A lister is called at once, because a later call could undo a
+// deletion. It may release mu meanwhile. Jobs must go on without the listing, so a failure is logged.
 func (g *Group) list(l listing.Listing) {
 	want := listed{l, g.Tables.Lister()}
 	if want == g.listed || g.forgotten() {
+		return
+	}
+	mayWait := !l.Urgent || g.Tables.MayWait() && !g.lacksHabits
+	if mayWait && want.by == nil {
+		g.listed = want
+		g.Tables.EnterLater(l)
 		return
 	}
 	listedAsOpen := g.listed.Open && g.listed.by == want.by
@@ -57,18 +64,8 @@ func (g *Group) list(l listing.Listing) {
 	g.Complain(err)
 }
 
-// updateListing lists an open group. Unless that is urgent, many groups share a later write. A lister is called at once, because a
-// later call could undo a deletion. It may release mu meanwhile.
-func (g *Group) updateListing() {
-	l := g.listing()
-	want := listed{Listing: l}
-	if l.Urgent || g.Tables.Lister() != nil {
-		g.list(l)
-	} else if want != g.listed {
-		g.listed = want
-		g.Tables.EnterLater(l)
-	}
-}
+// updateListing lists an open group. It may release mu meanwhile.
+func (g *Group) updateListing() { g.list(g.listing()) }
 
 // listClosed tells a new lister about the copies of closed groups. Overdue jobs become retries as soon as the store opens, which
 // is before a broker can call ListWith.

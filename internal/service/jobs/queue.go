@@ -264,10 +264,7 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 		} else if err != nil { // a new leader's other queues must go on
 			s.Logger.Error("a work queue does not follow all of its options", "topic", q.key.Topic, "group", q.key.Name, "err", err)
 		}
-		saveNow := s.Tables.Remember(q.wish(), q.Order())
-		if saveNow { // jobs must go on without the table, as on a full disk; the ticks try again
-			s.afterwardsLogged(s.Tables.SaveHabits)
-		}
+		s.secureHabits(ctx, q, g)
 		s.Store.Room().Review()
 	}
 	if q.config.FromEnd && q.group.Load() == nil {

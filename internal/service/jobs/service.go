@@ -144,9 +144,10 @@ type Service struct {
 	table    atomic.Pointer[groupTable]
 	queues   sync.Map // pops.Key to *Queue
 	opened   atomic.Int32
-	detached bool      // an open queue may lack its group
-	leftover []string  // deleted topics that Unlist has yet to take from the table
-	cutAt    time.Time // end of the last truncation
+	detached bool                   // an open queue may lack its group
+	leftover []string               // deleted topics that Unlist has yet to take from the table
+	habits   map[pops.Key]pops.Mark // the valid marks of habits; see habits.go
+	cutAt    time.Time              // end of the last truncation
 }
 
 var (
@@ -159,7 +160,7 @@ func New(store Store, b *batches.Service, logger *slog.Logger, o Options) *Servi
 	s := &Service{shared: &shared{
 		Options: o, Store: store, batches: b, Logger: logger, nudged: make(chan struct{}, 1), Turn: turn{held: service.NewTurn()}, surveying: service.NewTurn(),
 	}}
-	s.offsets.shared = s.shared
+	s.offsets.shared, s.habits = s.shared, map[pops.Key]pops.Mark{}
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.agenda.reset()
 	s.audiences.byTopic = map[string]*audience{}
@@ -247,11 +248,13 @@ func (s *Service) Close(ctx context.Context) error {
 		defer s.Stop()
 		defer s.dropTable(mappedfile.ErrClosed)
 		s.Turn.awaitFormer()
-		s.Complain(errors.Join(s.unlistLeftovers(ctx), s.Tables.EnterGroups(), s.offsets.save())) // none depends on another
+		s.Complain(s.reviewCopy(ctx))
+		s.Complain(errors.Join(s.unlistLeftovers(ctx), s.enterGroups(ctx), s.offsets.save())) // none depends on another
 		s.Complain(s.Tables.SaveKeptHabits())
 		neverUsed := pops.Journal(s.Source()).To == 0
 		heldThroughout := s.Hold && s.table.Load() == nil
-		if neverUsed || heldThroughout {
+		tablesAreOthers := s.IsCopy() || s.Tables.IsShared() // otherwise a tool completes what a kill has left
+		if neverUsed || heldThroughout && tablesAreOthers {
 			return nil
 		}
 		groups, err := s.groups(ctx)

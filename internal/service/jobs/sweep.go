@@ -93,6 +93,12 @@ func (u *upkeep) compact(ctx context.Context, t *groupTable) error {
 			return err
 		}
 	}
+	for _, k := range slices.SortedFunc(maps.Keys(u.habits), pops.Key.Compare) {
+		if err := u.writeHabits(ctx, k, u.habits[k]); err != nil {
+			return err
+		}
+		u.restated++
+	}
 	return u.offsets.log(ctx, !u.offsets.byBatch, batchlog.Offset{Topic: names.JobsTopic, Group: names.JobsGroup, Offset: journal.To})
 }
 

@@ -93,7 +93,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		}
 	}
 	if tick {
-		u.enterGroups()
+		u.enterIfDue(ctx)
 		u.Turn.afterwards(u.offsets.saver())
 		u.tickedMoves = u.offsets.moves
 		var err error
@@ -111,10 +111,10 @@ func (u *upkeep) isRestoreDue() bool {
 	return u.awaitsRemedy() && u.mayWrite() && !time.Now().Before(u.nextRestore)
 }
 
-// enterGroups spends at most a tenth of the time on the tables, however large they are.
-func (u *upkeep) enterGroups() {
+// enterIfDue spends at most a tenth of the time on the tables, however large they are.
+func (u *upkeep) enterIfDue(ctx context.Context) {
 	if began := time.Now(); !began.Before(u.nextEntry) {
-		u.Complain(u.Tables.EnterGroups())
+		u.Complain(u.enterGroups(ctx))
 		u.nextEntry = began.Add(10 * time.Since(began))
 	}
 }

@@ -33,6 +33,7 @@ const (
 	MarkLetterCancelled                     // the dead letter at Offset was cancelled
 	MarkLetterMoved                         // an earlier release has written the dead letter at Offset again
 	MarkLost                                // the record at Offset is a [Loss] that only the writer of the mark could see
+	MarkHabits                              // the habits that the table of groups lacks, instead of those of earlier marks; see [ReadHabits]
 )
 
 // Mark is one fact about a group. The body of a record in names.JobsTopic is "topic@group\n" and a list of marks. Each mark

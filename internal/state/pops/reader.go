@@ -30,6 +30,7 @@ type Reader struct {
 	lost      []Loss                  // including those that have had their remedy
 	lostMarks map[Key]int64           // queue offset of the last record of marks that was lost while a group was open
 	resets    map[GroupQueueKey]int64 // physical offset of the last MarkReset
+	habits    map[Key]Mark
 }
 
 // pop joins a check point with its acknowledgements.
@@ -60,7 +61,19 @@ func NewReader(src Source) *Reader {
 		Queues: map[GroupQueueKey]*GroupQueue{}, Unclean: map[Key]bool{}, HeldSince: map[Key]int64{}, Worked: map[Key]bool{},
 		pops: map[revive.Pop]*pop{},
 	}
-	return &Reader{src: src, state: empty, lostMarks: map[Key]int64{}, resets: map[GroupQueueKey]int64{}}
+	return &Reader{src: src, state: empty, lostMarks: map[Key]int64{}, resets: map[GroupQueueKey]int64{}, habits: map[Key]Mark{}}
+}
+
+// NoHabits is the MarkHabits of a group whose habits are all in the table. Otherwise Offset is its order, Since its limit of attempts
+// and Deadline its expiry, as package listing numbers them.
+var NoHabits = Mark{Kind: MarkHabits}
+
+// ReadHabits returns the last MarkHabits of each group, unless that is NoHabits. It reads only the journal.
+func ReadHabits(ctx context.Context, src Source) (map[Key]Mark, error) {
+	r := NewReader(src)
+	err := r.addRanges(ctx, Journal(src))
+	maps.DeleteFunc(r.habits, func(_ Key, m Mark) bool { return m == NoHabits })
+	return r.habits, err
 }
 
 // AddTimers reads the check points and acknowledgements that wait in the timer.
@@ -222,7 +235,7 @@ func (r *Reader) addMarks(record *commitlog.Record) error {
 	}
 	physical := record.PhysicalOffset
 	deleted := physical < r.src.DeletedAt(k.Topic)
-	outlivesTopic := func(m Mark) bool { return m.Kind == MarkRestored || m.isAboutLetters() }
+	outlivesTopic := func(m Mark) bool { return m.Kind == MarkRestored || m.Kind == MarkHabits || m.isAboutLetters() }
 	if deleted && !slices.ContainsFunc(marks, outlivesTopic) {
 		r.state.Void = append(r.state.Void, record.QueueOffset)
 	}
@@ -230,6 +243,8 @@ func (r *Reader) addMarks(record *commitlog.Record) error {
 		switch {
 		case m.Kind == MarkRestored:
 			r.state.Restored = append(r.state.Restored, m)
+		case m.Kind == MarkHabits:
+			r.habits[k] = m
 		case m.Kind == MarkLost && !deleted:
 			q := names.Queue{Topic: k.TopicOf(m.Queue.From), ID: m.Queue.ID}
 			r.lost = append(r.lost, Loss{Range: Range{q, m.Offset, m.Offset + 1}, Of: k})
@@ -281,7 +296,7 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 		}
 	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed, MarkLetterRedriven, MarkLetterCancelled, MarkLetterMoved:
 		r.addReset(gq, m, physical)
-	case MarkRestored, MarkLost: // they concern losses
+	case MarkRestored, MarkLost, MarkHabits: // they concern no queue
 	}
 }
 

@@ -20,7 +20,7 @@ func DeleteGroup(ctx context.Context, s *jobs.Service, name string, stored func(
 		if err != nil {
 			return err
 		}
-		s.ForgetDeleted(name, keys)
+		s.ForgetDeleted(ctx, name, keys)
 		return nil
 	})
 }

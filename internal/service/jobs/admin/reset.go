@@ -149,6 +149,6 @@ func DropOrder(ctx context.Context, s *jobs.Service, k pops.Key) error {
 		if s.QueueOf(k) != nil {
 			return fmt.Errorf("%w; close it first", jobs.ErrInUse)
 		}
-		return s.Tables.DropOrder(ctx, k)
+		return s.DropOrder(ctx, k)
 	})
 }

@@ -74,7 +74,7 @@ func (ts *Tables) EnterGroups() error {
 }
 
 // EnterLater leaves a listing to EnterGroups, so that many groups share one write.
-func (ts *Tables) EnterLater(l Listing) { ts.unentered.Store(l.Key, new(l.Ordered)) }
+func (ts *Tables) EnterLater(l Listing) { ts.unentered.Store(l.Key, &l) }
 
 // UnenteredKeys returns the groups that wait for EnterGroups.
 func (ts *Tables) UnenteredKeys() (keys []pops.Key) {
@@ -113,9 +113,12 @@ func (ts *Tables) Enter(wanted ...Listing) error {
 	ts.opts.Lock.Lock()
 	defer ts.opts.Lock.Unlock()
 	waiting := map[any]any{}
-	for k, ordered := range ts.unentered.Range {
-		waiting[k] = ordered
-		wanted = append(wanted, ts.Of(k.(pops.Key), *ordered.(*bool)))
+	for k, value := range ts.unentered.Range {
+		waiting[k] = value
+		asked := value.(*Listing)
+		l := ts.Of(asked.Key, asked.Ordered) // the topic may have been deleted since
+		l.Dead = l.Dead || asked.Dead        // the first letter may not be in its queue yet
+		wanted = append(wanted, l)
 	}
 	known, _ := ts.entries.Get() // it cannot fail
 	if slices.ContainsFunc(wanted, func(l Listing) bool { return ts.lacks(known, l) }) {
@@ -125,8 +128,8 @@ func (ts *Tables) Enter(wanted ...Listing) error {
 			return err
 		}
 	}
-	for k, ordered := range waiting {
-		ts.unentered.CompareAndDelete(k, ordered)
+	for k, value := range waiting {
+		ts.unentered.CompareAndDelete(k, value)
 	}
 	return nil
 }

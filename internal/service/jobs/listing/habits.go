@@ -24,14 +24,14 @@ import (
 //	"rocketstore.order.Orders": "key", "rocketstore.attempts.Orders": "5", "rocketstore.expiry.Orders": "never"
 //
 // A queue reads them whenever it gets its group, because another leader may have changed them. Each save writes the whole table.
-// So in a large table, new habits wait in memory like a listing: for a tick, or for the group's first recorded job.
+// So in a large table, new habits wait in memory for a tick. A [pops.MarkHabits] brings them back after a kill; see [Tables.MayWait].
 // A broker's consumers name their order in each request. They neither read nor change the habits.
 const (
 	orderAttribute    = "rocketstore.order."
 	attemptsAttribute = "rocketstore.attempts."
 	expiryAttribute   = "rocketstore.expiry."
 
-	// cheapGroups is the number of groups up to which Open saves the table before it returns.
+	// cheapGroups is the number of groups up to which Open saves the table before it returns. A group counts once for each topic.
 	cheapGroups = 10
 	// FifoType is the message.type of a topic that is ordered by key.
 	FifoType = "FIFO"
@@ -191,15 +191,51 @@ func (ts *Tables) Remember(w Wish, got board.Order) (saveNow bool) {
 		expiry = MayExpire
 	}
 	note(expiryOf(w.Key), string(expiry))
-	listed, _ := ts.listedGroups.Get()
-	return changed && listed.count <= cheapGroups
+	_, _ = ts.listedGroups.Get() // it sets large; ChooseOrder reports a failure
+	return changed && !ts.large.Load()
 }
 
-// DropOrder stores that a group is unordered in a topic.
-func (ts *Tables) DropOrder(ctx context.Context, k pops.Key) error {
-	if err := ts.SaveHabits(); err != nil {
-		return err
+// IsShared returns [Options.Shared].
+func (ts *Tables) IsShared() bool { return ts.opts.Shared }
+
+// MayWait reports whether listings and habits may wait for a tick even if the group records jobs. The log must then have the habits.
+func (ts *Tables) MayWait() bool { return ts.large.Load() && !ts.opts.Shared }
+
+// expiryNames are the values of expiryAttribute, by their numbers in a mark.
+var expiryNames = []Expiry{NoWorkQueue, Protected, MayExpire}
+
+// NewHabits returns a mark with the habits of a group that the table lacks. Each of its numbers is 0 for a habit that is not new.
+func (ts *Tables) NewHabits(k pops.Key) pops.Mark {
+	text := func(h habit) string {
+		value, _ := ts.newHabits.Load(h)
+		text, _ := value.(string)
+		return text
 	}
+	m := pops.NoHabits
+	m.Offset = int64(slices.Index(orderNames, text(orderOf(k))) + 1)
+	m.Since, _ = strconv.ParseInt(text(attemptsOf(k)), 10, 64) // 0 without one
+	m.Deadline = int64(slices.Index(expiryNames, Expiry(text(expiryOf(k)))))
+	return m
+}
+
+// SetNewHabits is the reverse of NewHabits. It ignores the numbers that it does not know.
+func (ts *Tables) SetNewHabits(k pops.Key, m pops.Mark) {
+	for _, h := range []habit{orderOf(k), attemptsOf(k), expiryOf(k)} {
+		ts.newHabits.Delete(h)
+	}
+	if m.Offset > 0 && m.Offset <= int64(len(orderNames)) {
+		ts.newHabits.Store(orderOf(k), orderNames[m.Offset-1])
+	}
+	if m.Since > 0 {
+		ts.newHabits.Store(attemptsOf(k), strconv.FormatInt(m.Since, 10))
+	}
+	if m.Deadline > 0 && m.Deadline < int64(len(expiryNames)) {
+		ts.newHabits.Store(expiryOf(k), string(expiryNames[m.Deadline]))
+	}
+}
+
+// DropOrder stores that a group is unordered in a topic. Call SaveHabits first.
+func (ts *Tables) DropOrder(ctx context.Context, k pops.Key) error {
 	defer ts.listedGroups.Outdate()
 	return ts.opts.EditGroups(ctx, func(t *config.SubscriptionGroups) bool {
 		setHabit(t, orderOf(k), orderNames[strengthOf(board.Unordered)])

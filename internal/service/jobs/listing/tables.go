@@ -23,7 +23,7 @@ import (
 )
 
 // Listing is what RocketMQ must find in its tables. It drops the check points of an unknown topic or group, and serves no
-// unknown retry topic. So a group's listing is saved before the records that need it, and otherwise a moment later.
+// unknown retry topic. So a group's listing is saved before the records that need it, unless [Tables.MayWait].
 type Listing struct {
 	pops.Key
 	Open, Ordered bool
@@ -67,6 +67,8 @@ type Options struct {
 	Lock       sync.Locker
 	Files      TableFiles
 	EditGroups GroupsEditor
+	// Shared reports that the program or a broker group writes the tables too.
+	Shared bool
 }
 
 // Tables reads and edits the tables of topics and groups. It is safe for concurrent use.
@@ -82,8 +84,9 @@ type Tables struct {
 	setup        lazy.Value[setup]
 	listedGroups lazy.Value[listedGroups]
 	entries      lazy.Value[*entries] // used with opts.Lock held
-	unentered    sync.Map             // the groups that the tables may lack: pops.Key to a new *bool with Listing.Ordered
+	unentered    sync.Map             // the groups that the tables may lack: pops.Key to a new *Listing
 	newHabits    sync.Map             // the values that the table lacks so far: habit to string
+	large        atomic.Bool          // the table of groups had more than cheapGroups when it was last read
 	keptHabits   atomic.Bool          // the last save has found that the program keeps the table of groups
 }
 
@@ -113,7 +116,6 @@ type setup struct {
 
 // listedGroups is what the table of groups says about work queues.
 type listedGroups struct {
-	count   int
 	special map[string]*config.Group // the attributes and the retries of the groups that differ from a new one
 }
 
@@ -153,13 +155,25 @@ func (ts *Tables) loadGroups() (listedGroups, error) {
 	if err := ts.readTable(&groups); err != nil {
 		return listedGroups{}, err
 	}
-	listed, plain := listedGroups{groups.Table.Len(), map[string]*config.Group{}}, config.NewGroup("")
+	listed, plain := listedGroups{map[string]*config.Group{}}, config.NewGroup("")
+	count := 0
 	for name, g := range groups.Table.All() {
+		count += max(1, countWorkQueues(g))
 		if g.Attributes.Len() > 0 || g.RetryMaxTimes != plain.RetryMaxTimes {
 			listed.special[name] = &config.Group{Attributes: g.Attributes, RetryMaxTimes: g.RetryMaxTimes}
 		}
 	}
+	ts.large.Store(count > cheapGroups)
 	return listed, nil
+}
+
+func countWorkQueues(g *config.Group) (n int) {
+	for attribute := range g.Attributes.All() {
+		if strings.HasPrefix(attribute, expiryAttribute) {
+			n++
+		}
+	}
+	return n
 }
 
 // readTable loads a table, from its file if the program keeps it in memory.
