@@ -1,12 +1,14 @@
 package bench_test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"runtime/debug"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/bench"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 var growTo = flag.Int64("bench.grow", 50<<20, "bytes of log that BenchmarkMemory writes")
@@ -84,4 +87,105 @@ func BenchmarkWaitingTimers(b *testing.B) {
 		b.ReportMetric(residentMiB(b, "RssAnon:"), "opened-private-MiB")
 		require.NoError(b, s.Abandon())
 	}
+}
+
+var waitingJobs = flag.Int("bench.jobs", 20_000, "jobs that wait in BenchmarkWaitingJobs")
+
+// BenchmarkWaitingJobs closes and opens a store whose jobs wait. Opening ends when a new job is received. Each step reports its
+// processor time, and the most private memory meanwhile. Run it alone, with -benchtime 1x.
+func BenchmarkWaitingJobs(b *testing.B) {
+	onlyWideOrNamed(b)
+	for _, kind := range []string{"retry", "key", "timed"} {
+		b.Run(kind, func(b *testing.B) {
+			for b.Loop() {
+				w := &waitingRoom{b: b, dir: newDir(b), kind: kind}
+				w.open()
+				w.fill()
+				measureStep(b, "close", w.close)
+				measureStep(b, "open", func() {
+					w.open()
+					w.pass()
+				})
+				w.close()
+			}
+		})
+	}
+}
+
+type waitingRoom struct {
+	b         *testing.B
+	dir, kind string
+	store     *rocketstore.Store
+	queue     *workqueue.Queue
+}
+
+func (w *waitingRoom) open() {
+	var err error
+	w.store, err = rocketstore.Open(w.dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: *segment})
+	require.NoError(w.b, err)
+	w.queue, err = workqueue.Open(w.store, "Bench", "workers", &workqueue.Options{OrderByKey: w.kind == "key"})
+	require.NoError(w.b, err)
+}
+
+func (w *waitingRoom) close() {
+	require.NoError(w.b, w.store.Close(w.b.Context()))
+	w.store, w.queue = nil, nil
+}
+
+func (w *waitingRoom) put(m *message.Message) {
+	_, err := w.store.Put(w.b.Context(), m)
+	require.NoError(w.b, err)
+}
+
+func (w *waitingRoom) receive(n int) []*workqueue.Job {
+	jobs, err := w.queue.Receive(w.b.Context(), n)
+	require.NoError(w.b, err)
+	return jobs
+}
+
+// pass finishes a new job, so the group has read all earlier messages.
+func (w *waitingRoom) pass() {
+	w.put(&message.Message{Topic: "Bench"})
+	require.NoError(w.b, w.receive(1)[0].Ack(w.b.Context()))
+}
+
+func (w *waitingRoom) fill() {
+	for range *waitingJobs {
+		m := message.Message{Topic: "Bench", Body: make([]byte, 100)}
+		require.NoError(w.b, m.SetOrderKey("one"))
+		if w.kind == "timed" {
+			m.SetDeliverAt(time.Now().Add(time.Hour))
+		}
+		w.put(&m)
+	}
+	for failures := map[string]int{"retry": *waitingJobs, "key": 1}[w.kind]; failures > 0; {
+		for _, j := range w.receive(min(32, failures)) {
+			require.NoError(w.b, j.Fail(w.b.Context(), errors.New("the server is down"), time.Hour))
+			failures--
+		}
+	}
+	w.pass()
+}
+
+func measureStep(b *testing.B, name string, step func()) {
+	debug.FreeOSMemory()
+	var before, after syscall.Rusage
+	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &before))
+	done, most := make(chan struct{}), 0.0
+	go func() {
+		defer close(done)
+		step()
+	}()
+	for running := true; running; {
+		select {
+		case <-done:
+			running = false
+		case <-time.After(20 * time.Millisecond):
+		}
+		most = max(most, residentMiB(b, "RssAnon:"))
+	}
+	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &after))
+	spent := after.Utime.Nano() + after.Stime.Nano() - before.Utime.Nano() - before.Stime.Nano()
+	b.ReportMetric(time.Duration(spent).Seconds(), name+"-cpu-s")
+	b.ReportMetric(most, name+"-private-MiB")
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -228,6 +229,43 @@ func TestUsingTenTimesTheQueuesCostsTenTimesAsMuch(t *testing.T) {
 				return spent
 			}
 			cost(200).requireAtMost(t, 10, cost(20))
+		})
+	}
+}
+
+func TestOpeningAllocatesLittleForAWaitingJob(t *testing.T) {
+	const n = 2000
+	for name, tt := range map[string]struct {
+		wait func(r *rig)
+		most float64 // allocations for each job
+	}{
+		"retry": {func(r *rig) {
+			for range n {
+				r.put(0, "a")
+				r.ok(r.expect("a", 1).Fail(r.ctx, errors.New("down"), time.Hour))
+			}
+		}, 3},
+		"key": {func(r *rig) {
+			r.putSteps(slices.Repeat([]string{"a"}, n)...)
+			r.ok(r.expect("a", 1).Retry(r.ctx, time.Hour))
+			require.Empty(r, r.drain())
+		}, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				measure := r.watchEffort()
+				r.options.SegmentSize, r.rules.OrderByKey = 4<<20, name == "key"
+				r.start()
+				tt.wait(r)
+				r.ok(r.store.Close(r.ctx))
+				spent := measure(func() {
+					r.start()
+					require.Empty(r, r.drain())
+					time.Sleep(time.Second) // no second reading may follow
+				})
+				t.Log(spent)
+				require.LessOrEqual(r, float64(spent.allocations), tt.most*n+5000)
+			})
 		})
 	}
 }

@@ -5,6 +5,8 @@ package revive
 import (
 	"fmt"
 	"strconv"
+	"strings"
+	"unsafe"
 
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -70,16 +72,30 @@ type Record struct {
 
 // Decode reads the body of a record with a tag.
 func Decode(tag string, body []byte) (Record, error) {
-	r := Record{CheckPoint: tag == TagCheckPoint, Tries: 1}
+	var r Record
+	err := r.Decode(tag, body)
+	return r, err
+}
+
+// Decode is [Decode] for a series of records. It overwrites the old Offsets, and allocates no text that the old record has too.
+func (r *Record) Decode(tag string, body []byte) error {
+	old := *r
+	*r = Record{CheckPoint: tag == TagCheckPoint, Tries: 1, Offsets: old.Offsets[:0]}
 	var count, acked, single int64
-	var list []int64
-	in := fastjson.NewReader(string(body))
+	list := make([]int64, 0, MaxOffsets)
+	in := fastjson.NewReader(unsafe.String(unsafe.SliceData(body), len(body))) //nolint:gosec // no part of it is kept
+	text := func(old string) string {
+		if read := in.Text(); read != old {
+			return strings.Clone(read)
+		}
+		return old
+	}
 	in.Object(func(key string) {
 		switch key {
 		case "t", "topic":
-			r.Topic = in.Clone()
+			r.Topic = text(old.Topic)
 		case "c", "consumerGroup":
-			r.Group = in.Clone()
+			r.Group = text(old.Group)
 		case "q", "queueId":
 			r.QueueID = in.Int32()
 		case "so", "startOffset":
@@ -87,7 +103,7 @@ func Decode(tag string, body []byte) (Record, error) {
 		case "pt", "popTime":
 			r.Time = in.Int64()
 		case "bn", "brokerName":
-			r.Broker = in.Clone()
+			r.Broker = text(old.Broker)
 		case "it":
 			r.Invisible = in.Int64()
 		case "tries":
@@ -99,7 +115,7 @@ func Decode(tag string, body []byte) (Record, error) {
 		case "keyed":
 			r.Keyed = in.Bool()
 		case "error":
-			r.LastError = in.Clone()
+			r.LastError = text(old.LastError)
 		case "sp":
 			if r.Suspended = in.Bool(); r.Suspended {
 				r.Tries = 0
@@ -117,13 +133,13 @@ func Decode(tag string, body []byte) (Record, error) {
 	namesQueue := r.Topic != "" && r.Group != "" && r.QueueID >= 0
 	switch err := in.End(); {
 	case err != nil:
-		return r, err
+		return err
 	case !namesQueue || count < 0 || count > 255:
-		return r, fmt.Errorf("topic %.40q, group %.40q, queue %d, %d messages: not a valid pop", r.Topic, r.Group, r.QueueID, count)
+		return fmt.Errorf("topic %.40q, group %.40q, queue %d, %d messages: not a valid pop", r.Topic, r.Group, r.QueueID, count)
 	case tag == TagAck:
-		r.Offsets = []int64{single}
+		r.Offsets = append(r.Offsets, single)
 	case tag == TagBatchAck:
-		r.Offsets = list
+		r.Offsets = append(r.Offsets, list...)
 	case tag == TagCheckPoint:
 		for i := range count {
 			distance := i
@@ -135,9 +151,9 @@ func Decode(tag string, body []byte) (Record, error) {
 			}
 		}
 	default:
-		return r, fmt.Errorf("tag %.40q, want ck, ack or bAck", tag)
+		return fmt.Errorf("tag %.40q, want ck, ack or bAck", tag)
 	}
-	return r, nil
+	return nil
 }
 
 // InLine reports whether the messages of a check point only wait behind their keys.

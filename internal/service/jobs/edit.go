@@ -44,7 +44,6 @@ type Edit struct {
 type reviveRecord struct {
 	*pops.Point
 	revive.Record
-	alone []*pops.Point // holds only Point; the jobs of a check point share it
 }
 
 // An edit of the service ends at these limits, so that it fits into a batch.

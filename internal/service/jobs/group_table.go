@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -269,7 +270,13 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	if err := s.awaitOwnRecords(ctx, lostAt); err != nil {
 		return nil, err
 	}
-	found, err := s.scan(ctx, len(add) > 0) // workers must be able to make room
+	old, open := s.table.Load(), map[pops.Key]*Group{}
+	for k, g := range cmp.Or(old, new(groupTable)).all() {
+		if g.queue != nil {
+			open[k] = g
+		}
+	}
+	found, err := s.scanBeside(ctx, len(add) > 0, open) // workers must be able to make room
 	if err != nil {
 		return nil, err
 	}
@@ -282,7 +289,6 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	t := &groupTable{
 		byKey: map[pops.Key]*Group{}, byTopic: map[string][]*Group{}, byName: map[string][]*Group{}, restored: found.Restored,
 	}
-	old := s.table.Load()
 	if old == nil {
 		old = new(groupTable)
 		old.term, old.end = context.WithCancelCause(context.Background())
@@ -291,10 +297,8 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 		s.unswept.Store(true)
 	}
 	t.term, t.end, t.searched, t.prepared = old.term, old.end, old.searched, old.prepared
-	for k, g := range old.all() {
-		if g.queue != nil {
-			found.groups[k] = g
-		} else {
+	for _, g := range old.all() {
+		if g.queue == nil {
 			s.agenda.remove(g)
 		}
 	}

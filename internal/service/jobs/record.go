@@ -85,21 +85,20 @@ func (e *Edit) addPoint(j *board.Job, a board.AttemptRecord) []*pops.Point {
 		fits := len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32
 		if fits && isSameAttempt(&r.Record, &point) {
 			r.Offsets = append(r.Offsets, offset)
-			return r.alone
+			return r.Alone()
 		}
 	}
 	point.StartOffset, point.Offsets = offset, []int64{offset}
 	n := e.Group.namesFor(j)
+	point.Broker = n.Broker
 	// Queue 0 is the only revive queue that every broker reads.
-	p := &pops.Point{Pop: point.Pop, Invisible: point.Invisible, Broker: n.Broker, Place: names.Queue{Topic: n.ReviveTopic}, Keyed: point.Keyed}
+	p := pops.NewPoint(&point, names.Queue{Topic: n.ReviveTopic}, e.Group.newest.Load())
 	e.Group.newest.Store(p)
 	gq.MaxPop = max(gq.MaxPop, p.Time)
 	e.records = true
 	e.addRevive(p, point)
 	e.lastPoint = len(e.revives)
-	r := &e.revives[e.lastPoint-1]
-	r.alone = []*pops.Point{p}
-	return r.alone
+	return p.Alone()
 }
 
 // checkPointOf returns the check point for an attempt, without offsets. Its time differs from that of the job's earlier check points,
@@ -141,7 +140,7 @@ func (e *Edit) ackPoints(j *board.Job) {
 }
 
 func (e *Edit) addRevive(p *pops.Point, r revive.Record) {
-	r.Pop, r.Invisible, r.Broker = p.Pop, p.Invisible, p.Broker
+	r.Pop, r.Invisible, r.Broker = p.Pop(), p.Invisible, p.Broker
 	e.revives = append(e.revives, reviveRecord{Point: p, Record: r})
 }
 

@@ -56,6 +56,9 @@ func (s *Service) Name(ctx context.Context, d service.Deletion, live *service.Li
 	if err != nil {
 		return err
 	}
+	if err := found.Fill(); err != nil {
+		return err
+	}
 	groups, risked, err := s.groupsForRetention(ctx, found)
 	rd := s.Store.Reader()
 	add := func(r pops.Range, need service.Need) {
@@ -183,7 +186,7 @@ func (s *Service) endFinishedTimers(ctx context.Context) error {
 	if s.Hold {
 		return nil
 	}
-	found, err := s.scan(ctx, true)
+	found, err := s.readState(ctx, true)
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,11 @@ type scan struct {
 
 // scan reads all groups. With evenStalled it also works while a full disk keeps records out of their queues.
 func (s *Service) scan(ctx context.Context, evenStalled bool) (*scan, error) {
+	return s.scanBeside(ctx, evenStalled, nil)
+}
+
+// scanBeside is scan that keeps some groups as they are in memory.
+func (s *Service) scanBeside(ctx context.Context, evenStalled bool, kept map[pops.Key]*Group) (*scan, error) {
 	state, err := s.readState(ctx, evenStalled)
 	if err != nil {
 		return nil, err
@@ -32,10 +37,16 @@ func (s *Service) scan(ctx context.Context, evenStalled bool) (*scan, error) {
 		}
 	}
 	c := &scan{s, state, map[pops.Key]*Group{}}
+	maps.Copy(c.groups, kept)
 	for _, gq := range slices.SortedFunc(maps.Values(state.Queues), func(a, b *pops.GroupQueue) int {
 		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.ID, b.ID))
 	}) {
-		c.group(gq.Key).adopt(gq)
+		if kept[gq.Key] != nil {
+			continue
+		}
+		if err := c.group(gq.Key).adopt(gq, state.ListJobs(gq)); err != nil {
+			return nil, err
+		}
 	}
 	c.addRetryTopics()
 	return c, nil
@@ -67,7 +78,7 @@ func (s *Service) readState(ctx context.Context, evenStalled bool) (*pops.State,
 			r.Add(record)
 		}
 	}
-	return r.Finish(s.FS)
+	return r.Join(s.FS)
 }
 
 func (c *scan) group(k pops.Key) *Group {
@@ -81,7 +92,7 @@ func (c *scan) group(k pops.Key) *Group {
 }
 
 // adopt takes over one of the group's queues as the log has it, and schedules its jobs.
-func (g *Group) adopt(from *pops.GroupQueue) {
+func (g *Group) adopt(from *pops.GroupQueue, jobs pops.JobList) error {
 	gq := g.QueueAt(from.QueueKey)
 	gq.Resets = from.Resets
 	g.seek(gq, from.Saved)
@@ -90,9 +101,11 @@ func (g *Group) adopt(from *pops.GroupQueue) {
 	if from.LastPop > 0 {
 		gq.MinPop, gq.MaxPop = from.LastPop+1, from.LastPop
 	}
-	for _, at := range slices.Sorted(maps.Keys(from.Jobs)) {
-		g.adoptJob(gq, from.Jobs[at])
+	gq.Jobs, g.Timeline = make(map[int64]*board.Job, jobs.Len()), slices.Grow(g.Timeline, jobs.Len())
+	if n := jobs.CountErrors(); n > 0 && g.LastErrors == nil {
+		g.LastErrors = make(map[*board.Job]string, n)
 	}
+	return jobs.Each(func(j *pops.Job) { g.adoptJob(gq, j) })
 }
 
 func (g *Group) adoptJob(gq *board.Queue, found *pops.Job) {

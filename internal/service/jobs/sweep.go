@@ -26,7 +26,7 @@ func (u *upkeep) sweep(ctx context.Context) error {
 	}
 	defer func() { u.nextSweep = began.Add(max(sweepEvery, 20*time.Since(began))) }()
 	unrevived, total := u.countRevives()
-	if !u.outdated && !u.isSweepWorthIt(unrevived, total-u.swept) {
+	if !u.outdated && !u.isSweepWorthIt(unrevived, min(unrevived, total-u.swept)) {
 		return nil
 	}
 	found, err := u.refresh(ctx)
@@ -64,7 +64,9 @@ func (u *upkeep) isSweepWorthIt(unrevived, added int64) bool {
 	toRead := unrevived
 	for _, g := range u.table.Load().all() {
 		g.mu.Lock()
-		toRead += int64(len(g.Queues) + len(g.Timeline) + g.Lines.Waiting)
+		for _, gq := range g.Queues {
+			toRead += int64(1 + len(gq.Jobs))
+		}
 		g.mu.Unlock()
 	}
 	wasCut := added < 0

@@ -112,7 +112,7 @@ func (s *State) FindDamagedTimers(ctx context.Context, src Source, index *timeri
 		}
 		u, err := src.Unit(names.TimerTopic, 0, at)
 		mayBePoint := !u.Valid() || hasTag(u, revive.TagCheckPoint)
-		if err == nil && mayBePoint && index.Waits(at) {
+		if err == nil && mayBePoint && index.Waits(at) && !index.IsRevive(at) {
 			_, err = src.Record(names.TimerTopic, 0, at)
 		}
 		if errors.Is(err, mappedfile.ErrCorrupt) {
@@ -127,6 +127,9 @@ func (s *State) FindDamagedTimers(ctx context.Context, src Source, index *timeri
 // FindMissing adds the places for which the timer queue, a revive queue or a retry queue has no valid unit. A crash, a cut and
 // retention leave gaps too, so those count only after a new skip.
 func (s *State) FindMissing(ctx context.Context, src Source, skip int64) error {
+	if err := s.Fill(); err != nil {
+		return err
+	}
 	if s.HasNewSkip(skip) {
 		s.newSkip = skip
 	}

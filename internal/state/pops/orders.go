@@ -63,7 +63,7 @@ func (s *State) UnreadableFiles() (all []*FileError) {
 }
 
 // addOrders takes over the ordered pops that the groups have not passed. Marks are newer, unless they count fewer tries.
-func (r *Reader) addOrders(orders revive.Orders) {
+func (r *Reader) addOrders(orders revive.Orders) error {
 	for key, queues := range orders {
 		topic, name := config.SplitKey(key)
 		for id, o := range queues {
@@ -71,6 +71,9 @@ func (r *Reader) addOrders(orders revive.Orders) {
 				continue
 			}
 			gq := r.groupQueue(GroupQueueKey{Key{topic, name}, QueueKey{FromTopic, id}})
+			if err := r.state.fill(gq); err != nil {
+				return err
+			}
 			for _, m := range o.Messages {
 				j := gq.Jobs[m.Offset]
 				endedByReset := gq.ResetAt > 0 && o.Time <= gq.ResetAt
@@ -89,4 +92,5 @@ func (r *Reader) addOrders(orders revive.Orders) {
 			}
 		}
 	}
+	return nil
 }

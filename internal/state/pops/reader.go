@@ -27,31 +27,15 @@ type Reader struct {
 	src    Source
 	newest int64 // physical offset of state.Newest
 
+	decoded revive.Record // the last one, whose memory the next uses again
+	queue   *GroupQueue   // of decoded
+	place   names.Queue   // the last revive queue
+
 	lost      []Loss                  // including those that have had their remedy
 	lostMarks map[Key]int64           // queue offset of the last record of marks that was lost while a group was open
 	resets    map[GroupQueueKey]int64 // physical offset of the last MarkReset
 	habits    map[Key]Mark
 }
-
-// pop joins a check point with its acknowledgements.
-type pop struct {
-	point       *Point // nil if only acknowledgements were found
-	attempt     attempt
-	open, acked []int64
-	timers      []int64 // queue offsets of its records that wait in the timer
-	queued      []Range // its records in the revive queues
-	first, last int64   // offsets in the revive queue: of any of its records, and of the check point; notQueued for none
-}
-
-// attempt is what a check point says about its jobs.
-type attempt struct {
-	since             int64 // ms
-	tries             int32
-	failed, postponed bool
-	lastError         string
-}
-
-const notQueued = math.MaxInt64
 
 var timerQueue = names.Queue{Topic: names.TimerTopic}
 
@@ -59,7 +43,7 @@ var timerQueue = names.Queue{Topic: names.TimerTopic}
 func NewReader(src Source) *Reader {
 	empty := State{
 		Queues: map[GroupQueueKey]*GroupQueue{}, Unclean: map[Key]bool{}, HeldSince: map[Key]int64{}, Worked: map[Key]bool{},
-		pops: map[revive.Pop]*pop{},
+		src: src,
 	}
 	return &Reader{src: src, state: empty, lostMarks: map[Key]int64{}, resets: map[GroupQueueKey]int64{}, habits: map[Key]Mark{}}
 }
@@ -126,9 +110,9 @@ func (r *Reader) Add(record *commitlog.Record) {
 
 func (r *Reader) add(record *commitlog.Record, q names.Queue, at int64) {
 	var err error
-	tag := tagOf(record)
-	if place, ok := revivePlace(record); ok {
-		err = r.addRevive(record, place, at)
+	tag, isRevive := r.route(record)
+	if isRevive {
+		err = r.addRevive(record, tag, at)
 	} else if q.Topic == names.JobsTopic {
 		err = r.addMarks(record)
 	}
@@ -147,14 +131,42 @@ func tagOf(r *commitlog.Record) string {
 	return string(message.Lookup(r.Properties, message.PropertyTags))
 }
 
-// revivePlace returns the revive queue in which a record lies, or for which it waits in the timer.
-func revivePlace(r *commitlog.Record) (names.Queue, bool) {
-	place := names.Queue{Topic: string(r.Topic), ID: r.QueueID}
-	if place.Topic == names.TimerTopic {
-		id, _ := strconv.ParseUint(string(message.Lookup(r.Properties, message.PropertyRealQueueID)), 10, 31) // else queue 0
-		place = names.Queue{Topic: string(message.Lookup(r.Properties, message.PropertyRealTopic)), ID: int32(id)}
+// tagText allocates nothing for a check point.
+func tagText(tag []byte) string {
+	if string(tag) == revive.TagCheckPoint {
+		return revive.TagCheckPoint
 	}
-	return place, strings.HasPrefix(place.Topic, names.RevivePrefix)
+	return string(tag)
+}
+
+// route returns the tag of a record, and reports whether it lies in a revive queue, or waits for one in the timer. It sets r.place.
+func (r *Reader) route(record *commitlog.Record) (tag string, isRevive bool) {
+	var tags, realTopic, realID []byte
+	for rest := record.Properties; len(rest) > 0; { // one pass is faster than three lookups
+		var name, value []byte
+		name, value, rest = timerindex.CutProperty(rest)
+		if len(value) == 0 {
+			continue
+		}
+		switch string(name) {
+		case message.PropertyTags:
+			tags = value
+		case message.PropertyRealTopic:
+			realTopic = value
+		case message.PropertyRealQueueID:
+			realID = value
+		}
+	}
+	topic, id := record.Topic, record.QueueID
+	if string(topic) == names.TimerTopic {
+		number, _ := strconv.ParseUint(string(realID), 10, 31) // else queue 0
+		topic, id = realTopic, int32(number)
+	}
+	if string(topic) != r.place.Topic {
+		r.place.Topic = string(topic)
+	}
+	r.place.ID = id
+	return tagText(tags), strings.HasPrefix(r.place.Topic, names.RevivePrefix)
 }
 
 // lose handles a record that cannot be used. err is nil for a filler or a deleted record.
@@ -199,31 +211,19 @@ func (gq *GroupQueue) job(at int64) *Job {
 	return gq.Jobs[at]
 }
 
-func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64) error {
-	decoded, err := revive.Decode(tagOf(stored), stored.Body)
-	if err != nil {
+func (r *Reader) addRevive(stored *commitlog.Record, tag string, at int64) error {
+	d := &r.decoded
+	last := d.Pop
+	if err := d.Decode(tag, stored.Body); err != nil {
+		r.queue = nil
 		return err
 	}
-	p := r.state.pops[decoded.Pop]
-	if p == nil {
-		p = &pop{first: notQueued}
-		r.state.pops[decoded.Pop] = p
+	if r.queue == nil || d.Topic != last.Topic || d.Group != last.Group || d.QueueID != last.QueueID {
+		r.queue = r.groupQueue(QueueKeyOf(d.Topic, d.Group, d.QueueID))
 	}
-	if string(stored.Topic) == names.TimerTopic {
-		p.timers, at = append(p.timers, at), notQueued
-	} else {
-		p.queued = append(p.queued, Range{place, at, at + 1})
-	}
-	p.first = min(p.first, at)
-	if !decoded.CheckPoint {
-		p.acked = append(p.acked, decoded.Offsets...)
-		return nil
-	}
-	p.point, p.last = &Point{decoded.Pop, decoded.Invisible, decoded.Broker, place, decoded.Keyed}, at
-	p.attempt = attempt{cmp.Or(decoded.Since, decoded.Time), decoded.Tries, decoded.Failed, decoded.Failed && decoded.Suspended, decoded.LastError}
-	p.open = append(p.open, decoded.Offsets...)
-	if stored.PhysicalOffset >= r.newest {
-		r.newest, r.state.Newest = stored.PhysicalOffset, p.point
+	point := r.queue.addEntry(d, r.place, at, string(stored.Topic) != names.TimerTopic)
+	if d.CheckPoint && stored.PhysicalOffset >= r.newest {
+		r.newest, r.state.Newest = stored.PhysicalOffset, point
 	}
 	return nil
 }
@@ -318,25 +318,34 @@ func (j *Job) hold(m Mark) {
 
 // Finish reads the ordered pops from a store's files, and returns the result.
 func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
+	s, err := r.Join(fsys)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.Fill()
+}
+
+// Join is Finish for a caller that may not need a map of all jobs. Until [State.Fill], only [State.ListJobs] knows them.
+func (r *Reader) Join(fsys mappedfile.FS) (*State, error) {
 	s := &r.state
-	r.addPoints()
+	for _, gq := range s.Queues {
+		slices.SortFunc(gq.entries, compareEntries)
+	}
 	orders, err := LoadOrders(fsys)
-	r.addOrders(orders)
 	if err != nil {
 		s.Unreadable = append(s.Unreadable, err)
+	}
+	if err := r.addOrders(orders); err != nil {
+		return nil, err
 	}
 	for _, l := range r.lost {
 		s.addLoss(l)
 	}
 	for _, gq := range s.Queues {
-		if err := r.locate(gq); err != nil {
-			return nil, err
-		}
 		if err := r.keepUnread(gq); err != nil {
 			return nil, err
 		}
 	}
-	s.findHeld()
 	return s, nil
 }
 
@@ -357,49 +366,4 @@ func (r *Reader) keepUnread(gq *GroupQueue) error {
 	end, err := Seek(r.src, names.Queue{Topic: gq.Topic, ID: gq.ID}, next.PhysicalOffset)
 	gq.PendingBefore = max(gq.PendingBefore, end)
 	return err
-}
-
-// addPoints makes jobs of the messages that have a check point and no acknowledgement.
-func (r *Reader) addPoints() {
-	for id, p := range r.state.pops {
-		gq := r.groupQueue(QueueKeyOf(id.Topic, id.Group, id.QueueID))
-		gq.LastPop = max(gq.LastPop, id.Time)
-		slices.Sort(p.open)
-		p.open = slices.DeleteFunc(slices.Compact(p.open), func(at int64) bool { return slices.Contains(p.acked, at) })
-		for _, at := range p.open {
-			j := gq.job(at)
-			isNewest := !slices.ContainsFunc(j.Points, func(other *Point) bool { return other.Time >= id.Time })
-			if isNewest {
-				a := &p.attempt
-				j.Since, j.Deadline, j.Failed, j.Postponed = a.since, id.Time+p.point.Invisible, a.failed, a.postponed
-				j.LastError = cmp.Or(a.lastError, j.LastError)
-			}
-			j.Points, j.Tries = append(j.Points, p.point), max(j.Tries, p.attempt.tries)
-			j.Marked, j.Recorded, j.Stored, j.Keyed = false, true, false, j.Keyed || p.point.Keyed
-		}
-	}
-}
-
-// locate finds the records of a queue's jobs. A retry copy goes with the group's topic.
-func (r *Reader) locate(gq *GroupQueue) error {
-	if len(gq.Jobs) == 0 {
-		return nil
-	}
-	topic := gq.StoredTopic()
-	first, _ := r.src.Bounds(topic, gq.ID)
-	floor, deletedAt := r.src.Floor(topic, gq.ID), r.src.DeletedAt(gq.Topic)
-	for _, at := range slices.Sorted(maps.Keys(gq.Jobs)) {
-		j := gq.Jobs[at]
-		u, err := r.src.Unit(topic, gq.ID, at)
-		j.Physical, j.Size = max(0, u.PhysicalOffset), u.Size
-		if errors.Is(err, mappedfile.ErrOutOfRange) {
-			j.Physical, j.Size = -1, 0
-		} else if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
-			return err
-		}
-		deletedWithTopic := j.Physical > 0 && j.Physical < deletedAt
-		j.Gone = j.Physical < 0 || at < first
-		j.Removed = at < floor || deletedWithTopic
-	}
-	return nil
 }

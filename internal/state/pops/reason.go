@@ -43,10 +43,8 @@ func (j *Job) Reason(r *commitlog.Record, isStopped func() bool) string {
 	return cmp.Or(j.LastError, LastErrorOf(r))
 }
 
-// findHeld sets Job.Held.
-func (s *State) findHeld() {
-	for gq, j := range s.Open() {
-		since := s.HeldSince[gq.Key]
-		j.Held = since > 0 && j.Since >= since && j.Tries > 0 && !j.Failed
-	}
+// isHeldSince returns Job.Held, for the group's entry in State.HeldSince.
+func (j *Job) isHeldSince(since int64) bool {
+	isUnanswered := j.Tries > 0 && !j.Failed && !j.Removed && !j.Gone
+	return since > 0 && j.Since >= since && isUnanswered
 }

@@ -1,15 +1,9 @@
 package pops
 
 import (
-	"cmp"
 	"iter"
-	"maps"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/format/revive"
-	"github.com/rocketstore/rocketstore/internal/state/batchlog"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // State is what the log and the offsets say about the jobs of all groups.
@@ -32,7 +26,7 @@ type State struct {
 	// Void lists the queue offsets of the records of marks that the deletion of their topic has ended, in order.
 	Void []int64
 
-	pops    map[revive.Pop]*pop
+	src     Source
 	ranges  []Range // of the revive queues
 	newSkip int64   // the skip whose gaps are in Lost, or 0
 }
@@ -51,6 +45,9 @@ type GroupQueue struct {
 	LastPop       int64          // ms: the latest time of a check point or an acknowledgement
 	Popped        int64          // kvStore shows that the group has received the messages before it, although its offset is lower; or 0
 	Rewound       bool           // the offset was set back while the group was closed
+
+	entries []entry // its check points and acknowledgements
+	filled  bool    // Jobs has those of the check points too
 }
 
 // OffsetSet is a set of queue offsets. The zero value is empty.
@@ -100,15 +97,6 @@ func (j *Job) Attempts(r *commitlog.Record, group string) int {
 // IsUnread reports whether a job counts as an unread message, although the group's offset may have passed it.
 func (gq *GroupQueue) IsUnread(j *Job) bool { return j.InLine() && !gq.HasRetries() }
 
-// Point is a stored check point.
-type Point struct {
-	revive.Pop
-	Invisible int64 // ms
-	Broker    string
-	Place     names.Queue // its revive queue
-	Keyed     bool        // younger jobs of their keys wait for its jobs
-}
-
 // Open yields the jobs that will come again, in no order.
 func (s *State) Open() iter.Seq2[*GroupQueue, *Job] {
 	return func(yield func(*GroupQueue, *Job) bool) {
@@ -128,67 +116,6 @@ func (s *State) At(topic, group string, id int32, at int64) (j *Job, done bool) 
 		return gq.Jobs[at], gq.IsDone(at)
 	}
 	return nil, false
-}
-
-// FinishedTimers returns, for each finished check point that still waits in the timer, the queue offsets of it and of its
-// acknowledgements.
-func (s *State) FinishedTimers() (sets [][]int64) {
-	for _, p := range s.pops {
-		if p.point != nil && len(p.open) == 0 && p.first == notQueued {
-			sets = append(sets, p.timers)
-		}
-	}
-	slices.SortFunc(sets, slices.Compare) // for short done lists
-	return sets
-}
-
-// Records returns the records that the open jobs rest on: their check points with all acknowledgements, and the losses that await
-// their remedy. It adds each finished check point that could outlive an acknowledgement, and so bring a job back.
-//
-// That happens if it reaches the revive queue first, as it does by a second. Set timersMayMove unless [State.FinishedTimers] stay in place.
-func (s *State) Records(timersMayMove bool) (all []Range) {
-	for id, p := range s.pops {
-		gq := s.Queues[QueueKeyOf(id.Topic, id.Group, id.QueueID)]
-		isOpen := func(at int64) bool { return gq.Jobs[at] != nil && !gq.Jobs[at].Removed && !gq.Jobs[at].Gone }
-		isMoving := timersMayMove || p.first != notQueued
-		followsAck, mayOvertake := p.first < p.last, len(p.timers) > 0 && isMoving
-		mayOutliveAck := p.point != nil && len(p.acked) > 0 && (followsAck || mayOvertake)
-		if !mayOutliveAck && !slices.ContainsFunc(p.open, isOpen) {
-			continue
-		}
-		all = append(all, p.queued...)
-		for _, at := range p.timers {
-			all = append(all, Range{timerQueue, at, at + 1})
-		}
-	}
-	for _, l := range s.Lost {
-		all = append(all, l.Range)
-	}
-	return all
-}
-
-// ReviveOffsets returns the offsets in the revive queues that can move. They stay before each open check point, and before
-// the acknowledgements of each check point that they do not pass. Use them only if nothing is lost.
-func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {
-	pops := slices.SortedFunc(maps.Values(s.pops), func(a, b *pop) int { return cmp.Compare(b.last, a.last) })
-	for _, r := range s.ranges {
-		next := r.To
-		for _, openOnly := range []bool{true, false} {
-			for _, p := range pops {
-				if p.point == nil || p.point.Place != r.Queue {
-					continue
-				}
-				notPassed := !openOnly && p.last >= next
-				if len(p.open) > 0 || notPassed {
-					next = min(next, p.first)
-				}
-			}
-		}
-		if next > r.From {
-			offsets = append(offsets, batchlog.Offset{Topic: r.Topic, Group: revive.Group, QueueID: r.ID, Offset: next - 1})
-		}
-	}
-	return offsets
 }
 
 // Where says how the records about jobs are found in a directory.

@@ -45,6 +45,11 @@ func (x *Index) Waits(at int64) bool {
 	return at >= 0 && b != nil && b.waiting.has(at%blockSize)
 }
 
+// IsRevive reports whether the timer at a queue offset is among the waiting [Revives].
+func (x *Index) IsRevive(at int64) bool {
+	return x.Waits(at) && x.blocks[at/blockSize].revive.has(at%blockSize)
+}
+
 func (x *Index) add(at int64, t *Timer) {
 	b := x.blocks[at/blockSize]
 	if b == nil {

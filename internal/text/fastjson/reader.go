@@ -258,6 +258,9 @@ func (r *Reader) Clone() string { return strings.Clone(r.Text()) }
 
 // Int64 reads a whole number, also one in quotes, as fastjson does. A null is 0.
 func (r *Reader) Int64() int64 {
+	if n, ok := r.digits(); ok {
+		return n
+	}
 	if r.Null() {
 		return 0
 	}
@@ -268,6 +271,20 @@ func (r *Reader) Int64() int64 {
 		r.fail("a whole number is expected")
 	}
 	return n
+}
+
+// digits is the fast path of Int64. It reads a word of at most 18 digits, and otherwise nothing.
+func (r *Reader) digits() (n int64, ok bool) {
+	rest, i := r.s[r.pos:], 0
+	for ; i < min(len(rest), 18) && '0' <= rest[i] && rest[i] <= '9'; i++ {
+		n = n*10 + int64(rest[i]-'0')
+	}
+	goesOn := i < len(rest) && isWord(rest[i])
+	if i == 0 || goesOn || r.err != nil {
+		return 0, false
+	}
+	r.pos += i
+	return n, true
 }
 
 // Int32 is [Reader.Int64] for 32 bits.

@@ -281,13 +281,7 @@ func (b *Board) AllJobs() []*Job { return b.SelectJobs(func(*Job) bool { return 
 // SelectJobs returns the matching jobs, by queue and offset.
 func (b *Board) SelectJobs(match func(*Job) bool) (found []*Job) {
 	for _, gq := range b.Queues {
-		from := len(found)
-		for _, j := range gq.Jobs {
-			if match(j) {
-				found = append(found, j)
-			}
-		}
-		slices.SortFunc(found[from:], compareOffsets)
+		found = gq.appendSorted(found, match)
 	}
 	return found
 }

@@ -205,11 +205,11 @@ func (b *Board) dissolveLines() {
 	b.Lines = lineTable{}
 	for _, gq := range b.Queues {
 		gq.Free, gq.ahead, gq.Ready, gq.Overtakers = fifo[*Line]{}, nil, fifo[*Job]{}, nil
-		for _, j := range gq.SortedJobs() {
+		for _, j := range gq.Jobs {
 			j.Line = nil
-			if j.State == Waiting {
-				b.enqueue(j)
-			}
+		}
+		for _, j := range gq.appendSorted(nil, func(j *Job) bool { return j.State == Waiting }) {
+			b.enqueue(j)
 		}
 	}
 }

@@ -89,8 +89,30 @@ func (gq *Queue) ClearDone() {
 }
 
 // SortedJobs returns the queue's jobs by offset.
-func (gq *Queue) SortedJobs() []*Job {
-	return slices.SortedFunc(maps.Values(gq.Jobs), compareOffsets)
+func (gq *Queue) SortedJobs() []*Job { return gq.appendSorted(nil, func(*Job) bool { return true }) }
+
+// appendSorted appends the matching jobs by offset. It sorts copies of the offsets, because each look at a job misses the cache.
+func (gq *Queue) appendSorted(to []*Job, match func(*Job) bool) []*Job {
+	type placed struct {
+		offset int64
+		job    *Job
+	}
+	var found []placed
+	for at, j := range gq.Jobs {
+		if !match(j) {
+			continue
+		}
+		if len(found) == smallContainer {
+			found = slices.Grow(found, len(gq.Jobs)-len(found))
+		}
+		found = append(found, placed{at, j})
+	}
+	slices.SortFunc(found, func(a, b placed) int { return cmp.Compare(a.offset, b.offset) })
+	to = slices.Grow(to, len(found))
+	for _, p := range found {
+		to = append(to, p.job)
+	}
+	return to
 }
 
 func compareOffsets(a, b *Job) int { return cmp.Compare(a.Offset, b.Offset) }

@@ -180,12 +180,13 @@ const retryPause = 1000
 // Open makes the jobs follow an order and a limit of attempts. It returns how many jobs the log shows as waiting behind their keys.
 func (b *Board) Open(o Order, maxAttempts func() int) (behindKeys int) {
 	b.Order, b.maxAttempts = o, maxAttempts
-	for _, j := range b.AllJobs() {
+	jobs := b.SelectJobs(func(j *Job) bool { return o != Unordered || j.State == Waiting || j.State == Due })
+	if o != Unordered {
+		b.Unlined = append(b.Unlined, jobs...)
+	}
+	for _, j := range jobs {
 		if j.IsBehindKey() {
 			behindKeys++
-		}
-		if o != Unordered {
-			b.Unlined = append(b.Unlined, j)
 		}
 		hasFailedToMove := j.State == Due // an open group can hand it out in place
 		mustMove := j.State == Waiting && j.HasPoint() && b.NeedsCopy(j)
@@ -204,11 +205,9 @@ func (b *Board) Close() {
 			b.Finish(j)
 		}
 	}
-	for _, j := range b.AllJobs() {
-		if j.IsUntouched() && j.State == Waiting && b.StaysInPlace(j) {
-			j.Queue.Next = min(j.Queue.Next, j.Offset)
-			b.Finish(j)
-		}
+	for _, j := range b.SelectJobs(func(j *Job) bool { return j.IsUntouched() && j.State == Waiting && b.StaysInPlace(j) }) {
+		j.Queue.Next = min(j.Queue.Next, j.Offset)
+		b.Finish(j)
 	}
 	for j := range b.Renewed {
 		b.EndRenewal(j)

@@ -194,7 +194,7 @@ func (ts *Tables) ChooseNames(cluster, broker string, newest *pops.Point) PointN
 		}
 		return listed[0]
 	}
-	used := cmp.Or(newest, new(pops.Point))
+	used := cmp.Or(newest, &pops.Point{Series: new(pops.Series)})
 	host, _ := os.Hostname() // RocketMQ has the same defaults
 	cluster = cmp.Or(cluster, choose(found.clusters, strings.TrimPrefix(used.Place.Topic, names.RevivePrefix)), "DefaultCluster")
 	return PointNames{names.RevivePrefix + cluster, cmp.Or(broker, choose(found.brokers, used.Broker), host, "DEFAULT_BROKER")}
