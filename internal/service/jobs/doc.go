@@ -8,7 +8,7 @@
 // This package delivers the jobs. Three subpackages have the rest:
 //
 //   - board has the states of a job and the rule for order, without a store. Start there.
-//   - listing keeps the groups in RocketMQ's tables, with their order and their limit of attempts.
+//   - listing keeps the groups in RocketMQ's tables, with their order and their limit of attempts; see also habits.go.
 //   - admin has an operator's changes. It builds on [Joint] and [Edit], which are exported for it.
 //
 // A [Queue] is an open [Group]. A round (receive.go) finds jobs, a lease (lease.go) settles one, and a tick (flush.go) records the slow

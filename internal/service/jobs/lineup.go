@@ -86,7 +86,8 @@ func (g *Group) joinAllLines() error { return g.joinLines(math.MaxInt) }
 
 // JoinLine gives a job its line. One whose record is gone gets none: the attempt to hand it out deals with that.
 func (g *Group) JoinLine(j *board.Job) error {
-	if j.Line != nil || j.Queue.Jobs[j.Offset] != j || !g.isStored(j) {
+	hasLeft := j.State != board.Waiting && j.Queue.Jobs[j.Offset] != j // the state spares most jobs a slow lookup
+	if j.Line != nil || hasLeft || !g.isStored(j) {
 		return nil
 	}
 	wasPoppedWithoutOrder := j.Queue.From == pops.FromTopic && j.HasPoint() && j.Tries > 0 && !j.HasKeyedPoint()

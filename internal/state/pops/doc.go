@@ -8,7 +8,7 @@
 //   - The last ordered pop of RocketMQ lists it, and the group's offset has not passed it.
 //   - RocketMQ's database kvStore has a key for it. Only the tools read that; see [CheckTakeover].
 //
-// A [Reader] collects them into a [State]. A damaged record may be a [Loss]; damage.go has the remedy.
+// A [Reader] collects them into a [State]; see points.go and jobs.go. A damaged record may be a [Loss]; damage.go has the remedy.
 //
 // Marks say what RocketMQ's records cannot. [MarkDone] finishes a job that is ahead of the group's offset and has no check point.
 // [MarkHeld] counts the attempts of a job without a retry copy. Without MarkDone, a batch could finish such a job only by moving
