@@ -82,7 +82,7 @@ func (c *conversion) park(gq *pops.GroupQueue, j *pops.Job, r *commitlog.Record,
 		gq.Popped = j.Offset + 1
 	}
 	for _, p := range j.Points {
-		ack := revive.Record{Pop: p.Pop, Broker: p.Broker, Offsets: []int64{j.Offset}, Invisible: p.Invisible}
+		ack := revive.Record{Pop: p.Pop(), Broker: p.Broker, Offsets: []int64{j.Offset}, Invisible: p.Invisible}
 		if err := addRevive(add, &ack, p.Place); err != nil {
 			return err
 		}
