@@ -263,7 +263,6 @@ func TestOpeningAllocatesLittleForAWaitingJob(t *testing.T) {
 					require.Empty(r, r.drain())
 					time.Sleep(time.Second) // no second reading may follow
 				})
-				t.Log(spent)
 				require.LessOrEqual(r, float64(spent.allocations), tt.most*n+5000)
 			})
 		})
