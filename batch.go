@@ -23,7 +23,8 @@ import (
 var (
 	// ErrConflict reports that the condition of [Batch.IfEnd] does not hold. It matches every [*ConflictError].
 	ErrConflict = change.ErrConflict
-	// ErrDuplicate reports that an id of [Batch.IfNew] was committed within [Options].DedupWindow.
+	// ErrDuplicate reports that an id of [Batch.IfNew] was committed within [Options].DedupWindow, or that the name of a job is
+	// taken; see package workqueue.
 	ErrDuplicate = batches.ErrDuplicate
 )
 
@@ -55,16 +56,23 @@ type Batch struct {
 	store  *Store
 	draft  *batches.Draft // nil after Commit
 	puts   int
+	later  []laterPut
 	waits  bool           // a message waits for the sync
 	rules  change.Version // the compacted topics before the first put
 	values []catalog.Entry
 	seeks  []batchlog.Offset // from FromOldest and FromEnd; they follow the draft's offsets
 	err    error
-	jobAcks
+	jobPart
 }
 
-// jobAcks gives the embedded field an unexported name. Package workqueue fills it.
-type jobAcks = jobs.Acks
+// laterPut is a put of a batch whose message waits.
+type laterPut struct {
+	number int
+	assembly.Wait
+}
+
+// jobPart gives the embedded field an unexported name. Package workqueue fills it.
+type jobPart = jobs.Part
 
 // NewBatch returns an empty [Batch], which is atomic, unlike [Store.PutBatch].
 func (s *Store) NewBatch() *Batch {
@@ -86,11 +94,18 @@ func (b *Batch) Put(m *message.Message) {
 }
 
 func (b *Batch) put(m *message.Message) error {
+	isNamed, err := jobs.NumberPut(&b.jobPart, b.puts)
+	if err != nil {
+		return err
+	}
 	if m == nil {
 		return &commitlog.LimitError{What: "batch", Text: "the message is nil"}
 	}
-	waits, err := b.store.core().AddTo(b.draft, m)
-	b.waits = b.waits || waits
+	added, err := b.store.core().AddTo(b.draft, m, isNamed)
+	b.waits = b.waits || added.AwaitsSync
+	if added.Wait != assembly.NoWait {
+		b.later = append(b.later, laterPut{b.puts, added.Wait})
+	}
 	return err
 }
 
@@ -194,10 +209,10 @@ func (b *Batch) Commit(ctx context.Context) (results []PutResult, err error) {
 	}
 	size := &s.core().Retention().Size
 	defer func() { _ = size.NoteRefusal(ctx, err) }()
-	if jobs.HasAcks(b.jobAcks) && size.MayRefuse() {
-		ctx, _ = size.Finishing(ctx, jobs.AckedTopic(b.jobAcks))
+	if jobs.HasAcks(b.jobPart) && size.MayRefuse() {
+		ctx, _ = size.Finishing(ctx, jobs.AckedTopic(b.jobPart))
 	}
-	if len(d.Offsets)+len(b.seeks) == 0 && !jobs.HasAcks(b.jobAcks) {
+	if len(d.Offsets)+len(b.seeks) == 0 && !jobs.HasAcks(b.jobPart) {
 		return b.commit(ctx, d)
 	}
 	err = grace.Do(ctx, s.core().Advancing(), func(ctx context.Context) (err error) {
@@ -233,7 +248,7 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 		return nil, err
 	}
 	d.Change().Promise = b.promise(d)
-	err = s.core().Removals().WithValues(ctx, d, b.values, func() error { return s.core().Jobs().Commit(ctx, d, b.jobAcks) })
+	err = s.core().Removals().WithValues(ctx, d, b.values, func() error { return s.core().Jobs().Commit(ctx, d, b.jobPart) })
 	stored, ok := d.Stored()
 	if conflict, failed := errors.AsType[*change.ConflictError](err); failed {
 		return nil, (*ConflictError)(conflict)
@@ -241,7 +256,7 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 	if !ok {
 		return nil, err
 	}
-	if err == nil && jobs.HasAcks(b.jobAcks) {
+	if err == nil && jobs.Claims(b.jobPart) {
 		err = s.core().Writer().AwaitSync(ctx, d.End())
 	}
 	if d.End() <= s.core().Dispatch().Live.Limit() {
@@ -251,12 +266,16 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 	for i := range results {
 		results[i] = PutResult(stored[i])
 	}
+	for _, p := range b.later {
+		results[p.number].QueueOffset = p.JobOffset(results[p.number].QueueOffset)
+	}
+	jobs.SetIDs(b.jobPart, func(number int) int64 { return results[number].QueueOffset })
 	return results, err
 }
 
 // promise returns who waits for the sync of the batch.
 func (b *Batch) promise(d *batches.Draft) change.Promise {
-	if jobs.HasAcks(b.jobAcks) { // the commit claims the jobs, so the wait follows it
+	if jobs.Claims(b.jobPart) { // the commit holds locks, so the wait follows it
 		return change.Started
 	}
 	onlyPuts := b.puts > 0 && len(d.Offsets)+len(d.IDs)+len(b.values) == 0
@@ -288,16 +307,16 @@ func (b *Batch) admit(ctx context.Context, d *batches.Draft) (claim int64, err e
 // awaitRoom admits a batch that deletion may wait for, before it claims its jobs or writes its values. It also lets a group pass
 // that fills the store: if the results of its work were refused, it could never catch up.
 func (b *Batch) awaitRoom(ctx context.Context, d *batches.Draft) (claim int64, err error) {
-	finishes := jobs.AckedTopic(b.jobAcks)
+	finishes := jobs.AckedTopic(b.jobPart)
 	if finishes == "" && len(d.Offsets) > 0 {
 		finishes = d.Offsets[0].Topic
 	}
 	err = b.store.core().Writer().AdmitTopics(ctx, d.Change(), finishes)
-	if err != nil && (len(d.IDs) == 0 || jobs.HasAcks(b.jobAcks)) {
+	if err != nil && (len(d.IDs) == 0 || jobs.Claims(b.jobPart)) {
 		return 0, err
 	}
 	d.Change().Refusal, err = err, nil
-	if len(b.values)+len(d.Offsets) == 0 && !jobs.HasAcks(b.jobAcks) {
+	if len(b.values)+len(d.Offsets) == 0 && !jobs.Claims(b.jobPart) {
 		if len(d.IDs) > 0 { // another batch may wait for these ids while it has room. A refusal comes later, because ErrDuplicate outranks it
 			claim, _ = b.store.core().Writer().AwaitRoom(ctx, d.Change(), 0)
 		}

@@ -48,6 +48,8 @@ type GroupStatus struct {
 	// is deleted. Messages that [Store.Trim] or compaction has removed do not count. Dead letters count if MaxAge takes those of
 	// a work queue.
 	Missed int64
+	// Scheduled counts the timed messages that have yet to arrive in the topic.
+	Scheduled int64
 }
 
 // GroupQueue is a group's place in one queue.
@@ -58,8 +60,8 @@ type GroupQueue struct {
 	FirstUnfinished int64
 }
 
-// Status returns the group's state in a topic. Its cost grows with the group's open jobs, retries and dead letters. The first
-// call also reads the store's delayed messages, because the retries of pull consumers wait among them.
+// Status returns the group's state in a topic. Its cost grows with the group's open jobs, retries, dead letters and scheduled jobs.
+// The first call also reads the store's timed and delayed messages, because the retries of pull consumers wait among those.
 func (g ConsumerGroup) Status(ctx context.Context, topic string) (GroupStatus, error) {
 	owner := g.store.core().Groups()
 	if err := owner.Check(g.in(topic)); err != nil {
@@ -70,8 +72,12 @@ func (g ConsumerGroup) Status(ctx context.Context, topic string) (GroupStatus, e
 		return GroupStatus{}, g.wrap("status of", err)
 	}
 	s := &all[0]
+	timers, err := owner.Jobs.Timers.WaitingFor(ctx, topic)
+	if err != nil {
+		return GroupStatus{}, g.wrap("status of", err)
+	}
 	rules, err := owner.Rules(g.name)
-	status := GroupStatus{s.Unread, s.InFlight, s.Retrying, s.DeadLetters, s.Oldest, rules.Paused, rules.Rate, nil, s.Missed}
+	status := GroupStatus{s.Unread, s.InFlight, s.Retrying, s.DeadLetters, s.Oldest, rules.Paused, rules.Rate, nil, s.Missed, int64(len(timers))}
 	for _, q := range s.Queues {
 		status.Queues = append(status.Queues, GroupQueue{q.ID, q.Unfinished})
 	}

@@ -11,6 +11,8 @@ import (
 // PutResult describes where a message was stored.
 type PutResult struct {
 	PhysicalOffset int64
+	// QueueOffset is negative for a message that waits, because it has no place in its queue yet. That of a timed message is the
+	// Offset of its workqueue.ID. That of a message with a delay level is -1.
 	QueueOffset    int64
 	Size           int // bytes of the record
 	StoreTimestamp int64
@@ -48,7 +50,7 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // Put stores the message even if ctx has ended, and then waits for the disk for up to five more seconds. If it gives up, the
 // error matches both ErrSyncTimeout and that of ctx.
 func (s *Store) Put(ctx context.Context, m *message.Message) (PutResult, error) {
-	res, err := s.core().Put(ctx, m, assembly.Fresh)
+	res, err := s.core().Put(ctx, m, assembly.Fresh|assembly.WithJobID)
 	return PutResult(res), s.core().Retention().Size.NoteRefusal(ctx, err)
 }
 
@@ -64,7 +66,7 @@ func (s *Store) CancelTimer(ctx context.Context, offset int64) error {
 // PutLoose is Put without waiting for a sync. Readers may see the message before it is durable. [Store.Sync] or
 // [Store.WaitDurable] waits for it later.
 func (s *Store) PutLoose(ctx context.Context, m *message.Message) (PutResult, error) {
-	res, err := s.core().Put(ctx, m, assembly.Loose)
+	res, err := s.core().Put(ctx, m, assembly.Loose|assembly.WithJobID)
 	return PutResult(res), s.core().Retention().Size.NoteRefusal(ctx, err)
 }
 

@@ -20,6 +20,8 @@ import (
 type Job struct {
 	// Message is the worker's own copy. It names the queue's topic in every attempt.
 	Message *message.Message
+	// Name is that of [PutOptions], or "".
+	Name string
 	// Attempt counts from 1.
 	Attempt int
 	// LastError is the text that the last [Job.Fail] has given, or "". Other answers, timeouts and redrives leave it as it is.
@@ -39,7 +41,8 @@ type Job struct {
 
 // set makes j the job of a delivery.
 func (j *Job) set(d *jobs.Delivery, receipt string) {
-	original := d.Original()
+	original, name := d.Identify()
+	j.Name = name
 	j.id, j.lease, j.message = ID(original.ID()), d.Lease, d.Message
 	j.Message, j.Attempt, j.LastError, j.Receipt = &j.message, d.Attempt, d.LastError, receipt
 	j.Offset, j.StoreTime = original.Offset, time.UnixMilli(original.StoreTime)

@@ -69,6 +69,10 @@ type Options struct {
 	// Selector is an SQL92 condition on properties, such as "region = 'eu' AND price > 30"; see docs/operate/filters.md.
 	// It works like Filter. If both are set, a message must pass both.
 	Selector string
+	// DeadLetters is a topic that gets the dead letters in its queue 0, instead of "%DLQ%" + group. Several queues may share it.
+	// A letter is then a plain message of that topic: [Queue.Get] and [Queue.Wait] report the job as Dead, but no list, count,
+	// cancellation or redrive of this group sees it. The choice holds until the next Open.
+	DeadLetters string
 	// Cluster and BrokerName are the names of a RocketMQ broker that may continue the store later. It ignores open jobs that
 	// carry other names. Default: the names that a broker has left in the store, else DefaultCluster and the host name.
 	Cluster, BrokerName string
@@ -88,7 +92,10 @@ func (o *Options) order() board.Order {
 type Queue struct {
 	core    *jobs.Queue
 	request jobs.Request
+	store   *rocketstore.Store
 	topic   string
+	group   string
+	repeats repeats
 	late    lateHandlers
 	logger  *slog.Logger // names the topic and the group
 }
@@ -122,7 +129,9 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	}
 	service := (*assembly.Store)(store).Jobs()
 	q = &Queue{
+		store:   store,
 		topic:   topic,
+		group:   group,
 		request: jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second), Resumable: true},
 		logger:  service.Logger.With("topic", topic, "group", group),
 	}
@@ -131,7 +140,7 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	}
 	q.core, err = service.Open(topic, group, jobs.Config{
 		Attempts: o.MaxAttempts, Order: o.order(), ByPriority: o.Priority, FromEnd: o.FromEnd, Cluster: o.Cluster, Broker: o.BrokerName,
-		MayExpire: o.MayExpire,
+		MayExpire: o.MayExpire, DeadLetters: o.DeadLetters,
 	})
 	if err == nil && q.core.Order() == board.Unordered {
 		q.request.Priority = service.ListedPriority(topic, group, o.Priority)

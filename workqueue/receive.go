@@ -23,7 +23,10 @@ func (q *Queue) Receive(ctx context.Context, n int) ([]*Job, error) {
 
 // TryReceive is Receive that returns no jobs and nil if none can start now. It sees every put that has returned.
 func (q *Queue) TryReceive(ctx context.Context, n int) ([]*Job, error) {
-	request := q.request
+	return q.tryReceive(ctx, q.request, n)
+}
+
+func (q *Queue) tryReceive(ctx context.Context, request jobs.Request, n int) ([]*Job, error) {
 	request.NoWait, request.Thorough = true, true
 	stalled := q.core.WaitWritten(ctx)
 	list, err := q.receive(ctx, request, n)
@@ -77,19 +80,4 @@ func (q *Queue) Jobs(ctx context.Context) iter.Seq2[*Job, error] {
 			}
 		}
 	}
-}
-
-// Resume returns the job that has a receipt, unlike [rocketstore.ConsumerGroup.Resume], which ends a pause. It works while the
-// job's invisible time runs and it is not settled. That also works after the queue or the store was closed and opened again. After
-// a crash or a change of leader, it works if the job was recorded. Resume changes nothing.
-//
-// Any other text gives [ErrExpired], so a receipt may come straight from a client. It is no secret: a client can guess that of another.
-func (q *Queue) Resume(ctx context.Context, receipt string) (*Job, error) {
-	d, err := q.core.Resume(ctx, receipt)
-	if err != nil {
-		return nil, err
-	}
-	job := new(Job)
-	job.set(d, strings.Clone(receipt))
-	return job, nil
 }

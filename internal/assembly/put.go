@@ -3,11 +3,13 @@ package assembly
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -24,7 +26,33 @@ const (
 	// Again stores a copy of a message that the store accepted before, such as a retry or a dead letter. The size limit does not
 	// apply to it, and its timer properties are ignored.
 	Again
+
+	// WithJobID can be added to Fresh and Loose. The result of a message that waits then has the queue offset of [Wait.JobOffset].
+	WithJobID Manner = 1 << 2
 )
+
+// Wait says where a message waits before it arrives in its queue.
+type Wait uint8
+
+// The places.
+const (
+	NoWait Wait = iota
+	InTimer
+	InLevel
+)
+
+// JobOffset turns the queue offset of a put's record into that of its job's id. A waiting record lies in another topic, so its
+// own queue offset would name another job.
+func (w Wait) JobOffset(at int64) int64 {
+	switch w {
+	case InTimer:
+		return jobid.TimedOffset(at)
+	case InLevel:
+		return jobid.NoOffset
+	case NoWait:
+	}
+	return at
+}
 
 // Put stores one message. The result has a Size if the message is stored, even after an error.
 func (s *Store) Put(ctx context.Context, m *message.Message, how Manner) (res change.Result, err error) {
@@ -34,11 +62,12 @@ func (s *Store) Put(ctx context.Context, m *message.Message, how Manner) (res ch
 		err = s.admitAgain(m, &a)
 	} else {
 		err = s.admitNew(m, &a)
+		m = a.asNewJob(m)
 	}
 	if err != nil {
 		return res, err
 	}
-	a.loose = a.loose || how == Loose
+	a.loose = a.loose || how&^WithJobID == Loose
 	if a.prepares(m) {
 		if err := s.encoder.ReserveFolders(m.Topic, a.light); err != nil {
 			return res, err
@@ -53,26 +82,53 @@ func (s *Store) Put(ctx context.Context, m *message.Message, how Manner) (res ch
 		}
 	}
 	err = s.writer.Put(ctx, m, a.waits(), &res)
+	if how&WithJobID != 0 && res.Size > 0 {
+		res.QueueOffset = a.wait.JobOffset(res.QueueOffset)
+	}
 	return res, err
 }
 
-// AddTo adds a copy of a message to an atomic batch, and reports whether the message waits for the sync.
-func (s *Store) AddTo(d *batches.Draft, m *message.Message) (waits bool, err error) {
+// Added describes a message in an atomic batch.
+type Added struct {
+	Wait
+	AwaitsSync bool
+}
+
+// AddTo adds a copy of a message to an atomic batch. Only with isNamed does the message keep the name of a job.
+func (s *Store) AddTo(d *batches.Draft, m *message.Message, isNamed bool) (_ Added, err error) {
 	var a putProperties
 	if err := s.admitNew(m, &a); err != nil {
-		return false, err
+		return Added{}, err
+	}
+	if !isNamed {
+		m = a.asNewJob(m)
 	}
 	if a.prepares(m) {
-		return false, &commitlog.LimitError{What: "batch", Text: "the message begins a transaction; put it alone"}
+		return Added{}, &commitlog.LimitError{What: "batch", Text: "the message begins a transaction; put it alone"}
 	}
 	if a.mayWait() {
 		var waiting waitingMessage
 		defer waiting.release()
 		if m, err = s.schedule(m, &a, &waiting); err != nil {
-			return false, err
+			return Added{}, err
 		}
 	}
-	return a.waits(), d.Add(s.encoder.WithoutTransaction(m))
+	return Added{a.wait, a.waits()}, d.Add(s.encoder.WithoutTransaction(m))
+}
+
+// EndOfDelay returns when the delay level of a message would deliver it, or zero if it has none.
+func (s *Store) EndOfDelay(m *message.Message) time.Time {
+	level := s.delays.LevelOf(m.Topic, m.Property(message.PropertyDelay))
+	if level == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(s.deriver.Levels.DeliverAt(level, s.Now()))
+}
+
+// Prepares reports whether a message begins a transaction.
+func Prepares(m *message.Message) bool {
+	a := putProperties{prepared: m.Property(message.PropertyTransactionPrepared)}
+	return a.prepares(m)
 }
 
 // waitingMessage holds the result of [Store.schedule], so that the caller's stack can.
@@ -96,9 +152,11 @@ func (s *Store) schedule(m *message.Message, a *putProperties, w *waitingMessage
 		if w.timed, err = s.timers.Schedule(m, a.wish); err != nil {
 			return nil, err
 		}
+		a.wait = InTimer
 		return &w.timed.Message, nil
 	}
 	if level := s.delays.LevelOf(m.Topic, a.delay); level > 0 {
+		a.wait = InLevel
 		w.delayed, err = s.delays.Schedule(m, level)
 		return &w.delayed, err
 	}

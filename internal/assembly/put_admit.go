@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -69,7 +70,9 @@ type putProperties struct {
 	prepared, delay, light string
 	loose                  bool       // the caller has asked not to wait for the sync
 	timed                  bool       // a name begins like those of the timer properties
+	ofJob                  bool       // a name begins with reserved.JobPrefix
 	wish                   timer.Wish // set by readDeliveryTime
+	wait                   Wait       // set by Store.schedule
 }
 
 // read extracts the properties in one pass. Every put needs them, so it skips other items without splitting them.
@@ -91,11 +94,23 @@ func (a *putProperties) read(p message.Properties) {
 			readValue(item, message.PropertyDelay+"\x01", &a.delay)
 		case item[0] == 'W':
 			readValue(item, message.PropertyWait+"\x01", &wait)
+		case item[0] == '_':
+			a.ofJob = a.ofJob || strings.HasPrefix(item, reserved.JobPrefix)
 		case item[0] == 'I':
 			readValue(item, message.PropertyMultiDispatch+"\x01", &a.light)
 		}
 	}
 	a.loose = wait != "" && change.AsksNotToWait(wait, p)
+}
+
+// asNewJob returns m, or a copy without the id and the name of the job from which it was forwarded.
+func (a *putProperties) asNewJob(m *message.Message) *message.Message {
+	if !a.ofJob {
+		return m
+	}
+	own := *m
+	own.Properties = reserved.WithoutJob(m.Properties)
+	return &own
 }
 
 // waits reports whether the put waits for a sync.

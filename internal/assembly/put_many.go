@@ -25,7 +25,7 @@ func (s *Store) PutRun(ctx context.Context, batch []*message.Message, stored fun
 		var a putProperties
 		err := s.admitToBatch(m, &a, batch[0])
 		if err == nil {
-			err = c.Encode(m)
+			err = c.Encode(a.asNewJob(m))
 		}
 		if err != nil {
 			return fmt.Errorf("message %d of the batch: %w", i, err)

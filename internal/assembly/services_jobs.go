@@ -32,7 +32,7 @@ func (s *Store) createJobs() {
 	s.jobs = jobs.New(jobsStore{store}, s.batches, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.removals, Hold: s.Mode().Holds() || s.Mode().OnlyReads(), Tables: tables,
 		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Throttle: s.groups.Throttle, RealClock: s.opts.Now == nil, IsCopy: s.isFollower,
-		Advancing: s.advancing, Start: s.groups.Start,
+		Advancing: s.advancing, Start: s.groups.Start, Timers: s.timers,
 	})
 	s.dispatch.Tails.OnGrowth, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackRemoval
 	s.progress.OnChange = func(topic, group string, id int32) {

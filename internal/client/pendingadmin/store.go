@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -154,7 +155,7 @@ func workOf(t *Target, rec *commitlog.Record) (pops.Key, *admin.Chosen, error) {
 		c.Job = new(backlog.OriginalOf(rec).ID())
 		return k, c, nil
 	case t.Topic != "":
-		c.Job = &backlog.ID{QueueID: t.QueueID, Offset: t.QueueOffset}
+		c.Job = &jobid.ID{QueueID: t.QueueID, Offset: t.QueueOffset}
 		return k, c, nil
 	case k == k.Pulled():
 		c.Pulled = &pops.Place{GroupQueueKey: k.Queue(from, rec.QueueID), Offset: rec.QueueOffset}

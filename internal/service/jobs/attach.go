@@ -63,7 +63,7 @@ func (g *Group) EndDeleted() {
 func (g *Group) forgetQueue() {
 	g.InterruptHandlers(errQueueClosed)
 	g.Close()
-	g.queue, g.listed, g.takenOver, g.keptEdit, g.copyIndex = nil, listed{}, 0, nil, nil
+	g.queue, g.listed, g.takenOver, g.keptEdit, g.indexes = nil, listed{}, 0, nil, indexes{}
 	for _, gq := range g.Queues {
 		gq.Watched = false
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -14,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -55,7 +57,7 @@ func (g *Group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *con
 		to.topic = string(r.Topic)
 	}
 	if from == pops.FromTopic {
-		to.Origin = backlog.Original{QueueID: q.ID(), Offset: at, StoreTime: r.StoreTimestamp}
+		to.Origin = backlog.Original{QueueID: q.ID(), Offset: at, StoreTime: r.StoreTimestamp, Timed: timedID(m)}
 		to.Rank = board.RankOf(at)
 		if g.readsLetters() {
 			to.LastError = pops.LastErrorOf(&r)
@@ -77,6 +79,9 @@ func (g *Group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *con
 	}
 	return nil
 }
+
+// timedID returns the id that a message of the topic states, or zero.
+func timedID(m *message.Message) jobid.ID { return jobid.ParseTimed(m.Property(reserved.JobID)) }
 
 // takeHistory removes the properties that tell of a job's past from the copy at a queue offset. The caller has set s.Origin.
 func (s *Stored) takeHistory(at int64) {
@@ -162,6 +167,7 @@ func (e *Edit) AddCopy(of *Stored, m message.Message, topic string, attempts int
 	encoder := e.Group.Store.Encoder()
 	m.Topic, m.QueueID, m.ReconsumeTimes, m.StoreHost = topic, 0, int32(attempts), message.Host{}
 	m.Properties = reserved.ForRetry(m.Properties).Delete(message.PropertyMultiDispatch).Delete(message.PropertyCRC32)
+	m.Properties = m.Properties.Delete(reserved.JobID) // reserved.Original has it; for a reader of dead letters, the copy is another job
 	if m.Properties, err = encoder.WithProperties(m.Properties, more...); err != nil {
 		return err
 	}
@@ -173,12 +179,13 @@ func (e *Edit) AddCopy(of *Stored, m message.Message, topic string, attempts int
 		return err
 	}
 	e.bytes += size
-	e.copies = append(e.copies, of.Origin.ID())
-	if topic == e.Group.DeadLetters() {
+	e.copies = slices.AppendSeq(e.copies, of.Origin.IDs)
+	switch topic {
+	case e.Group.DeadLetters():
 		e.dead = true
-		e.tally.dead++
-	} else if !e.Retries {
-		e.Retries = topic != e.Group.Pulled().Topic
+	case e.Group.TopicOf(pops.FromRetry):
+		e.Retries = true
+		e.addName(jobid.NameIn(e.Group.Name, m.Properties))
 	}
 	return nil
 }
@@ -224,20 +231,30 @@ func (s *Stored) withOriginal(namesAndValues ...string) []string {
 
 // addDeadLetter leaves out as many of the store's properties as it must. The put has left room for the rest.
 func (e *Edit) addDeadLetter(read *Stored, attempts int) error {
-	g, m := e.Group, read.Message
-	if e.addCopyWithError(read, g.DeadLetters(), attempts, read.withOriginal(message.PropertyRetryTopic, g.Topic)) == nil {
+	g := e.Group
+	topic, more := g.DeadLetters(), read.withOriginal(message.PropertyRetryTopic, g.Topic)
+	if g.queue != nil && g.queue.LetterTopic() != topic { // other groups may share it, and its readers may have names of their own
+		topic, more = g.queue.LetterTopic(), append(more, reserved.Owner, g.Name)
+		read.Message.Properties = reserved.WithoutJob(read.Message.Properties)
+	}
+	if e.addCopyWithError(read, topic, attempts, more) == nil {
 		return nil
 	}
+	m := read.Message
 	m.Properties = m.Properties.Delete(reserved.Original).Delete(reserved.FirstPop).Delete(message.PropertyRetryTopic)
-	if e.AddCopy(read, m, g.DeadLetters(), attempts, message.PropertyRetryTopic, g.Topic) == nil {
+	if e.AddCopy(read, m, topic, attempts, message.PropertyRetryTopic, g.Topic) == nil {
 		return nil
 	}
-	return e.AddCopy(read, m, g.DeadLetters(), attempts)
+	return e.AddCopy(read, m, topic, attempts)
 }
 
 // move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.
 // lastError is that of a failure that the log has yet to learn, or "". After an error the job is still open.
 func (e *Edit) move(j *board.Job, reject bool, lastError string) error {
+	if j.Condition == board.Replaced && !reject {
+		e.finish(j)
+		return nil
+	}
 	var read Stored
 	g := e.Group
 	err := g.readJob(j, &read)
@@ -256,7 +273,9 @@ func (e *Edit) move(j *board.Job, reject bool, lastError string) error {
 		defer func(use reserve.Use) { e.use = use }(e.use) // a retry finishes nothing, and the job can come again in place
 		err = e.AddRetryCopy(j, &read, j.Attempt())
 	default:
-		err = e.addDeadLetter(&read, j.Attempt())
+		if err = e.addDeadLetter(&read, j.Attempt()); err == nil {
+			e.tally.dead++
+		}
 	}
 	if err == nil {
 		e.finish(j)
@@ -282,6 +301,8 @@ func (g *Group) expire(ctx context.Context, now int64) error {
 			g.Finish(j)
 		case j.HasHandler():
 			g.Prolong(j, now+j.Taker.Invisible)
+		case j.Condition == board.Replaced:
+			g.Finish(j)
 		case g.NeedsCopy(j) || g.Exhausted(j):
 			e.moveDue(j, now)
 		default:

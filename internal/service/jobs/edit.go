@@ -3,14 +3,15 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
-	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -25,8 +26,9 @@ type Edit struct {
 	Marks   []pops.Mark
 	revives []reviveRecord
 	acks    []board.LazyAck
-	copies  []backlog.ID // the jobs that get a new record
-	effects []func()     // change the memory once the edit is stored
+	copies  []jobid.ID      // the jobs that get a new record
+	names   map[string]bool // those of the jobs that get a new record
+	effects []func()        // change the memory once the edit is stored
 	tally   tally
 	body    []byte // room for a record of marks
 
@@ -85,6 +87,8 @@ func (e *Edit) Claim(j *board.Job, effect func()) {
 	e.jobs = append(e.jobs, j)
 	e.Then(effect)
 }
+
+func (e *Edit) hasClaimed(j *board.Job) bool { return j.Claimed && slices.Contains(e.jobs, j) }
 
 // Then changes the memory once the edit is stored.
 func (e *Edit) Then(effect func()) { e.effects = append(e.effects, effect) }
@@ -189,6 +193,7 @@ func (e *Edit) end() {
 			e.Group.copiedTo = e.draft.End()
 		}
 		e.Group.copied.add(e.copies, e.draft.End())
+		e.Group.noteNames(e.names, e.draft.End())
 	}
 	e.succeeded = e.succeeded || stored
 	if e.succeeded {

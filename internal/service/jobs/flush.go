@@ -38,7 +38,7 @@ func (g *Group) flush(ctx context.Context, closing bool) error {
 		}
 	}
 	g.Lines.Shrink()
-	g.dropStaleIndex()
+	g.dropStale()
 	return err
 }
 

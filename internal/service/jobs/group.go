@@ -21,12 +21,14 @@ type Group struct {
 	woken          atomic.Bool     // the store has changed since the last poll
 	manyQueues     atomic.Bool     // it has more than fewQueues
 	news           news
+	arrivals       arrivals
 
 	mu sync.Mutex
 	board.Board
-	queue        *Queue // nil unless the group is open
-	ByKey        map[pops.QueueKey]*board.Queue
-	copyIndex    *copyIndex     // or nil
+	queue    *Queue // nil unless the group is open
+	ByKey    map[pops.QueueKey]*board.Queue
+	jobNames nameTable
+	indexes
 	tookReturned bool           // see collectInTurns
 	ranked       []*board.Queue // Queues by falling id; see collectByPriority
 	known        int64          // QueuesAdded when it last looked for new queues
@@ -97,7 +99,7 @@ func (g *Group) seek(gq *board.Queue, saved int64) {
 	gq.Saved, gq.Next = saved, max(gq.Ended, pops.Resume(g.Source(), gq.Topic, gq.ID, saved))
 	gq.Limit, gq.Suspect = gq.Next+window, gq.Next+window
 	g.Lines.ForgetAcks(gq)
-	g.copyIndex = nil
+	g.indexes = indexes{}
 	g.Touch(gq)
 	g.Alert(gq)
 }

@@ -13,12 +13,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -54,12 +54,28 @@ type Delivery struct {
 	unit            consumequeue.Unit
 }
 
-// Original describes the message in the topic, also if the job is a retry.
-func (d *Delivery) Original() backlog.Original {
+// original describes the message in the topic, also if the job is a retry. It may lack the id of a timed job.
+func (d *Delivery) original() backlog.Original {
 	if d.source == pops.FromTopic {
 		return backlog.Original{QueueID: d.queueID, Offset: d.offset, StoreTime: d.StoreTimestamp}
 	}
 	return d.Origin
+}
+
+// Identify returns the job's original and its name, and takes their properties from the message. A job of a topic of dead letters gets
+// the error of its letter. Only a lease that is copied afterwards follows the rules of names.
+func (d *Delivery) Identify() (o backlog.Original, name string) {
+	o, m := d.original(), &d.Message
+	if !m.Properties.Mentions("_SYS_") { // the one test that a plain job pays for
+		return o, ""
+	}
+	if d.source == pops.FromTopic {
+		o.Timed = timedID(m)
+		d.LastError = cmp.Or(d.LastError, m.Property(reserved.LastError))
+	}
+	name = d.NameIn(d.group.Name)
+	d.isNamed, m.Properties = name != "", reserved.WithoutJob(m.Properties)
+	return o, name
 }
 
 // Lease is the right to settle a job.
@@ -70,6 +86,11 @@ type Lease struct {
 	offset  int64
 	number  uint32
 	queueID int32
+	isNamed bool // set by Delivery.Identify
+}
+
+func (g *Group) leaseOn(q *Queue, j *board.Job) Lease {
+	return Lease{queue: q, group: g, job: j, offset: j.Offset, number: j.Lease, queueID: j.Queue.ID}
 }
 
 // check returns an error unless the lease holds. The caller holds Group.mu.
@@ -194,18 +215,26 @@ func (l Lease) ackWithRoom(ctx context.Context) error {
 }
 
 func (l Lease) ack(ctx context.Context) error {
+	if l.isNamed { // the next put of its name syncs the record; see names.go
+		return l.useLocked(ctx, true, func(g *Group, j *board.Job) error { return g.writeAck(ctx, j) })
+	}
 	return l.settle(ctx, func(g *Group, j *board.Job) error {
 		if g.ackInMemory(j) {
 			return nil
 		}
-		e, overtakes := g.NewEdit(), g.Overtakes(j)
-		e.ack(j)
-		err := e.Commit(ctx)
-		if errors.Is(err, syscall.ENOSPC) && !overtakes && board.Leased.Has(j.State) {
-			g.Schedule(j, board.Refused, j.Deadline)
-		}
-		return err
+		return g.writeAck(ctx, j)
 	})
+}
+
+// writeAck finishes a job in the log. It does not wait for the disk.
+func (g *Group) writeAck(ctx context.Context, j *board.Job) error {
+	e, overtakes := g.NewEdit(), g.Overtakes(j)
+	e.ack(j)
+	err := e.Commit(ctx)
+	if errors.Is(err, syscall.ENOSPC) && !overtakes && board.Leased.Has(j.State) {
+		g.Schedule(j, board.Refused, j.Deadline)
+	}
+	return err
 }
 
 // ack finishes a job for its worker.
@@ -263,7 +292,7 @@ func (l Lease) Postpone(ctx context.Context, after time.Duration) error {
 // uncount prepares the log for a record with one attempt less. The higher count of a mark would otherwise hold.
 func (e *Edit) uncount(j *board.Job) {
 	markMayCountAttempt := e.Group.unclean || j.HasMark()
-	if j.Queue.IsRead() && markMayCountAttempt {
+	if j.Queue.IsRead() && markMayCountAttempt && j.Condition != board.Replaced {
 		e.Marks = j.AppendHeld(e.Marks, board.AttemptRecord{Tries: j.Tries - 1})
 	}
 }
@@ -273,7 +302,7 @@ func (l Lease) Release(ctx context.Context) error { return l.outlast(ctx, l.give
 
 func (l Lease) giveBack(ctx context.Context) error {
 	return l.settle(ctx, func(g *Group, j *board.Job) error {
-		if j.Logged == board.NotLogged {
+		if j.Logged == board.NotLogged || j.Condition == board.Replaced {
 			j.Tries--
 			g.handBack(j)
 			return nil
@@ -286,8 +315,12 @@ func (l Lease) giveBack(ctx context.Context) error {
 	})
 }
 
-// handBack lets a job come again at once, in place.
+// handBack lets a job come again at once, in place, unless it is replaced.
 func (g *Group) handBack(j *board.Job) {
+	if j.Condition == board.Replaced {
+		g.Finish(j)
+		return
+	}
 	g.Wait(j)
 	j.Deadline = min(j.Since, g.Store.Now()) // or recording it would hide it
 	j.EndReceipt(-1)
@@ -313,83 +346,6 @@ func (l Lease) RejectFor(ctx context.Context, cause error) error {
 		err := e.move(j, true, lastError)
 		return cmp.Or(err, e.Commit(ctx)) // after a failure, commit only ends the empty edit
 	})
-}
-
-// Acks lists the jobs that a batch finishes. The root package's Batch embeds it, which adds nothing to its API.
-type Acks struct{ leases []Lease }
-
-func (a *Acks) acks() *Acks { return a }
-
-// HasAcks reports whether a batch finishes a job. As a method, it would be part of the API of Batch.
-func HasAcks(a Acks) bool { return len(a.leases) > 0 }
-
-// AckedTopic returns the topic of a job that a batch finishes, or "".
-func AckedTopic(a Acks) string {
-	if len(a.leases) == 0 || a.leases[0].group == nil {
-		return ""
-	}
-	return a.leases[0].group.Topic
-}
-
-// AckIn makes a batch finish the job.
-func (l Lease) AckIn(batch interface{ acks() *Acks }) {
-	a := batch.acks()
-	a.leases = append(a.leases, l)
-}
-
-// Commit commits a draft together with the records that finish its jobs, if all their leases hold.
-func (s *Service) Commit(ctx context.Context, d *batches.Draft, a Acks) error {
-	if len(a.leases) == 0 {
-		return d.Commit(ctx)
-	}
-	for _, l := range a.leases {
-		if l.group == nil || l.group.shared != s.shared {
-			return fmt.Errorf("%w: %w", ErrExpired, errNoLease)
-		}
-		if err := l.queue.applyResets(ctx); err != nil {
-			return err
-		}
-	}
-	// All batches claim their groups in one order, so that none waits for another in a circle.
-	slices.SortStableFunc(a.leases, func(x, y Lease) int {
-		return x.group.Compare(y.group.Key)
-	})
-	return commitLeases(ctx, d, a.leases)
-}
-
-// commitLeases claims the jobs of the first group, and goes on with the rest.
-func commitLeases(ctx context.Context, d *batches.Draft, leases []Lease) error {
-	if len(leases) == 0 {
-		return d.Commit(ctx)
-	}
-	g, n := leases[0].group, 1
-	for n < len(leases) && leases[n].group == g {
-		n++
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if err := g.admit(ctx, g.Store.Now(), leases[:n]...); err != nil {
-		for _, l := range leases[:n] {
-			l.freeKey()
-		}
-		return err
-	}
-	setAnswering(leases[:n], true)
-	defer setAnswering(leases[:n], false)
-	e := g.editIn(d)
-	defer e.end()
-	for _, l := range leases[:n] {
-		if !l.job.Claimed { // else it is listed twice
-			e.finish(l.job)
-			e.tally.finished++
-		}
-	}
-	if err := e.seal(); err != nil {
-		return err
-	}
-	g.mu.Unlock()
-	defer g.mu.Lock()
-	return commitLeases(ctx, d, leases[n:])
 }
 
 // freeKey follows a worker's answer. If its job was cancelled, the next job of the key may start. The caller holds Group.mu.

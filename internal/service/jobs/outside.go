@@ -109,12 +109,35 @@ func (e *Edit) KeepCancelled(gq *board.Queue, from int64) {
 // CancelUnread lets the group pass over a record.
 func (e *Edit) CancelUnread(gq *board.Queue, at int64) {
 	e.MarkDone(gq, at)
+	e.Then(func() { e.Group.AnnounceEnd(board.Position{QueueKey: gq.QueueKey, Offset: at}) })
 	if gq.From != pops.FromTopic {
 		e.MarkCancelled(gq, at, 1)
 		return
 	}
 	e.MarkCancelled(gq, at, 0)
 	e.Then(func() { gq.Cancelled.Add(at) })
+}
+
+// Cancel finishes a job in the log. If a worker has it, its key stays taken until the worker answers or its time is over.
+func (e *Edit) Cancel(j *board.Job) error {
+	g, now := e.Group, e.Group.Store.Now()
+	isWithWorker, deadline := j.IsWithWorker(now), g.JobOf(j).Deadline
+	if isWithWorker && g.Order != board.Unordered {
+		if err := g.JoinLine(j); err != nil {
+			return err
+		}
+	}
+	e.Leave(j)
+	e.MarkCancelled(j.Queue, j.Offset, 1)
+	e.Claim(j, func() {
+		j.InterruptHandler(ErrCancelled)
+		if isWithWorker && j.Line != nil {
+			g.Cancel(j, deadline)
+		} else {
+			g.Finish(j)
+		}
+	})
+	return nil
 }
 
 // MarkCancelled lets the tools tell a cancelled job from an acknowledged one.
@@ -127,4 +150,5 @@ func (g *Group) ForgetMarks(gq *board.Queue, saved int64) {
 	g.seek(gq, saved)
 	gq.MinPop, gq.PendingBefore, gq.Rewound, gq.Overtakers = gq.MaxPop+1, 0, false, nil
 	gq.ClearDone()
+	g.FreeKeys(func(j *board.Job) bool { return j.Line.Origin == gq })
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -153,6 +154,18 @@ func (q *Queue) TakeChanged() bool {
 	return q.changed.Swap(false) || g == nil || g.recentlyActive.Load()
 }
 
+// LetterTopic returns the topic to which the queue's dead letters go.
+func (q *Queue) LetterTopic() string { return cmp.Or(q.config.DeadLetters, q.key.DeadLetters()) }
+
+// Context returns a context that ends when the queue closes.
+func (q *Queue) Context() context.Context { return q.open }
+
+// Leads reports whether the queue has its group, which it has only while the store leads.
+func (q *Queue) Leads() bool {
+	g := q.group.Load()
+	return g != nil && g.term.Err() == nil
+}
+
 // RetryTopic returns the topic to which a group's retries go.
 func RetryTopic(topic, group string) string {
 	return pops.Key{Topic: topic, Name: group}.TopicOf(pops.FromRetry)
@@ -200,7 +213,10 @@ func (s *Service) checkNames(k pops.Key, c Config) error {
 	case from != pops.FromTopic || k.Topic == k.DeadLetters():
 		return errors.New("a group cannot work on its own retry topic or dead letters; use another group")
 	}
-	for i, topic := range []string{k.TopicOf(pops.FromRetry), k.DeadLetters(), names.RevivePrefix + c.Cluster} {
+	if err := s.checkLetterTopic(k, c.DeadLetters); err != nil {
+		return err
+	}
+	for i, topic := range []string{k.TopicOf(pops.FromRetry), cmp.Or(c.DeadLetters, k.DeadLetters()), names.RevivePrefix + c.Cluster} {
 		limit, hint := encoder.Dialect.MaxTopicLength, ""
 		isRetryTopic := i == 0
 		if isRetryTopic {
@@ -214,9 +230,23 @@ func (s *Service) checkNames(k pops.Key, c Config) error {
 	return nil
 }
 
+// checkLetterTopic refuses a topic that a user has chosen for dead letters.
+func (s *Service) checkLetterTopic(k pops.Key, topic string) error {
+	switch {
+	case topic == "":
+	case !message.ValidTopic(topic):
+		return fmt.Errorf("invalid topic %.200q for DeadLetters: %s", topic, names.Want)
+	case topic == k.Topic:
+		return errors.New("DeadLetters names the queue's own topic, where they would come again without end; choose another topic")
+	case names.IsSystem(topic) || names.OfGroup([]byte(topic)) || names.IsLight(topic) || s.Store.Encoder().Compacted.Restricts(topic):
+		return fmt.Errorf("the topic %s for DeadLetters is reserved or compacted; choose an ordinary one", topic)
+	}
+	return nil
+}
+
 // reserveFolders refuses a group whose own topics cannot have folders. A full disk must not keep its workers from making room.
 func (s *Service) reserveFolders(k pops.Key, c Config) error {
-	topics := []string{k.DeadLetters(), names.RevivePrefix + c.Cluster}
+	topics := []string{cmp.Or(c.DeadLetters, k.DeadLetters()), names.RevivePrefix + c.Cluster}
 	if s.Tables.HasRetryTopic(k) {
 		topics = append(topics, k.TopicOf(pops.FromRetry))
 	}
@@ -247,7 +277,7 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	if q.open.Err() != nil {
 		return nil
 	}
-	if g := q.group.Load(); g != nil && g.term.Err() == nil {
+	if q.Leads() {
 		return nil // it is attached already
 	}
 	q.resets.Clear() // the table has them
@@ -418,6 +448,8 @@ type Config struct {
 	Order   board.Order
 	// Cluster and Broker go into check points. Default: the names in the store.
 	Cluster, Broker string
+	// DeadLetters is the topic for the dead letters, instead of the group's own. It may be "".
+	DeadLetters string
 	// LongNames accepts a group whose retry topic would be too long for the dialect. Its jobs come again in place.
 	LongNames bool
 }
@@ -428,7 +460,7 @@ func (s *Service) recall(q *Queue, g *Group) error {
 	order, orderErr := s.Tables.ChooseOrder(q.wish(), q.Order(), func() bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		return len(g.SelectJobs((*board.Job).IsBehindKey)) > 0
+		return slices.ContainsFunc(g.SelectJobs((*board.Job).IsBehindKey), func(j *board.Job) bool { return !g.mayBeFollower(j) })
 	})
 	q.order.Store(uint32(order))
 	attempts, attemptsErr := s.Tables.ChooseAttempts(q.wish())

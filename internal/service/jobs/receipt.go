@@ -63,7 +63,7 @@ func (g *Group) leaseOf(q *Queue, r Receipt) (Lease, error) {
 		j = gq.Jobs[r.Offset]
 	}
 	if j != nil && board.Leased.Has(j.State) && g.answersTo(j, r.Time) {
-		return Lease{q, g, j, r.Offset, j.Lease, r.QueueID}, nil
+		return g.leaseOn(q, j), nil
 	}
 	first, end := g.Store.Reader().QueueBounds(g.TopicOf(at.From), r.QueueID)
 	if gq == nil || r.Offset < first || r.Offset >= end {

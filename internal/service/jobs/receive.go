@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -45,6 +46,10 @@ type Request struct {
 	Handler *Handler
 	// Resumable gives each attempt a time of its own, for Delivery.Ticket.
 	Resumable bool
+	// Durable records the jobs, and waits for the disk under any sync policy.
+	Durable bool
+	// InRuns lets an ordered group hand out several jobs of a key; see runs.go.
+	InRuns bool
 	// Picky must be set if other waiting requests may read other queues. Every change then wakes this one.
 	Picky bool
 }
@@ -155,6 +160,16 @@ func (q *Queue) WaitWritten(ctx context.Context) error {
 	return cmp.Or(store.Reader().Unstage(end), store.WaitTopics(ctx, q.read))
 }
 
+// WaitPuts is WaitWritten that includes the timers. A full disk may keep the newest puts out of their queues.
+func (q *Queue) WaitPuts(ctx context.Context) error {
+	store := q.Service.Store
+	_, end := store.Reader().Bounds()
+	if err := cmp.Or(store.Reader().Unstage(end), store.WaitPuts(ctx)); !errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
+	return nil
+}
+
 // wantsAllPuts reports whether a request should see each put that has returned, and not only those in the group's news. That
 // fills its answer, but costs a look at each queue.
 func (g *Group) wantsAllPuts(req *Request) bool {
@@ -184,7 +199,7 @@ type round struct {
 	failure         error // of a queue that cannot be read now
 	follows         int64 // physical offset after the ends of the earlier jobs of its keys
 	announced       int64 // physical offset after the records that count its attempts
-	unacked         error // why the log lacks the end of an earlier job of their keys
+	unacked         error // why the log lacks the end of an earlier job of their keys, or a durable request
 }
 
 func (r *round) search(ctx context.Context, q *Queue) error {
@@ -222,7 +237,9 @@ func (r *round) search(ctx context.Context, q *Queue) error {
 	}
 	if len(r.got) > 0 {
 		r.lot = nextLot(r.lot)
-		r.unacked = r.commitEarlierAcks(ctx)
+		if !r.Durable { // else the records of the jobs take those along
+			r.unacked = r.commitEarlierAcks(ctx)
+		}
 		if r.Order != board.Unordered { // any edit may have ended an earlier job
 			r.follows = r.written
 		}
@@ -234,9 +251,12 @@ func (r *round) search(ctx context.Context, q *Queue) error {
 	return r.failure
 }
 
-// awaitSync waits for the records on which the round's jobs rest. If the end of an earlier job of their keys may be lost, it takes
-// the jobs back. Any other failure only loses the count of their attempts. The caller does not hold mu.
+// awaitSync waits for the records on which the round's jobs rest. If the end of an earlier job of their keys may be lost, or a durable
+// request is not, it takes the jobs back. Any other failure only loses the count of their attempts. The caller does not hold mu.
 func (r *round) awaitSync(ctx context.Context) error {
+	if r.Durable && r.unacked == nil {
+		r.unacked = r.AwaitDisk(ctx)
+	}
 	if err := r.awaitRecords(ctx, r.follows, r.unacked); err != nil {
 		for i := range r.got {
 			r.got[i].Undo()
@@ -288,6 +308,9 @@ func (r *round) full() bool {
 
 // handOut starts the next attempt of a job, or makes an exhausted job due.
 func (r *round) handOut(j *board.Job, d *Delivery, count bool) {
+	if r.followsReplaced(j, d) {
+		return
+	}
 	alone := j.ComesAlone()
 	r.tookReturned = r.tookReturned || j.IsReturned()
 	j.Since = r.timeOfAttempt(j)
@@ -299,7 +322,7 @@ func (r *round) handOut(j *board.Job, d *Delivery, count bool) {
 	if len(r.died) > 0 {
 		delete(r.died, r.placeOf(j))
 	}
-	if count {
+	if count || r.Durable {
 		r.counted = append(r.counted, j)
 	}
 	if alone {
@@ -311,7 +334,7 @@ func (r *round) handOut(j *board.Job, d *Delivery, count bool) {
 }
 
 func (r *round) deliver(j *board.Job, d *Delivery) {
-	d.Attempt, d.Lease = j.Attempt(), Lease{r.queue, r.Group, j, j.Offset, j.Lease, j.Queue.ID}
+	d.Attempt, d.Lease = j.Attempt(), r.leaseOn(r.queue, j)
 	d.source, d.since, d.deadline = j.Queue.From, j.Since, j.Deadline
 	d.unit.PhysicalOffset, d.unit.Size = j.Physical, j.Size
 	d.LastError = cmp.Or(r.LastErrors[j], d.LastError)
@@ -336,7 +359,7 @@ func (r *round) takerOfJobs() *board.Taker {
 }
 
 // announce stores what lets the next process count the attempts of the round's jobs. A failure only loses that count, so the
-// jobs are handed out anyway, even on a full disk.
+// jobs are handed out anyway, even on a full disk, unless the request is durable.
 func (r *round) announce(ctx context.Context) {
 	g := r.Group
 	if g.heldSince == 0 && g.queue != nil && g.queue.remembers() {
@@ -361,9 +384,16 @@ func (r *round) announce(ctx context.Context) {
 		e.Then(func() { g.announcedAt = e.draft.End() - 1 })
 	}
 	for _, j := range r.counted {
-		e.countAttempt(j)
+		if r.Durable {
+			e.Record(j, j.Until(j.Deadline))
+		} else {
+			e.countAttempt(j)
+		}
 	}
-	if err := e.Commit(ctx); err != nil && cmp.Or(ctx.Err(), g.term.Err()) == nil {
+	switch err := e.Commit(ctx); {
+	case r.Durable:
+		r.unacked = err
+	case cmp.Or(ctx.Err(), g.term.Err()) == nil:
 		g.Complain(err)
 	}
 	r.announced = g.written
@@ -393,6 +423,11 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// Sleep waits for an event or a time, while the queue has its group.
+func (q *Queue) Sleep(ctx context.Context, g *Group, event <-chan struct{}, d time.Duration) {
+	q.sleep(ctx, g, event, nil, time.After(d))
 }
 
 // sleep lets a receiver wait. A group that is paused or over its rate has a delay instead of woken.

@@ -16,12 +16,28 @@ import (
 
 // Record stores an attempt of a job, or that it waits. The job gets the attempt's values once the edit is stored.
 func (e *Edit) Record(j *board.Job, a board.AttemptRecord) {
-	if e.Group.StaysInPlace(j) {
+	switch {
+	case j.Condition == board.Replaced:
+		e.followReplaced(j, a)
+		return
+	case e.Group.StaysInPlace(j):
 		e.recordByMark(j, a)
-	} else {
+	default:
 		e.recordByPoint(j, a)
 	}
 	e.bytes += len(a.LastError)
+}
+
+// followReplaced is Record for a job that the log has as finished. It ends instead of waiting for another attempt.
+func (e *Edit) followReplaced(j *board.Job, a board.AttemptRecord) {
+	e.Claim(j, func() {
+		if a.Waits != board.NoWait {
+			e.Group.Finish(j)
+			return
+		}
+		e.Group.SetLogged(j, board.Pointed)
+		e.Group.Follow(j, a)
+	})
 }
 
 // RecordAgain stores the present attempt of a job whose marks a restart has ended.

@@ -98,6 +98,7 @@ func (g *Group) startOver() {
 	for _, j := range g.AllJobs() {
 		g.abandon(j)
 	}
+	g.FreeKeys(func(*board.Job) bool { return true })
 	for _, gq := range g.Queues {
 		gq.Resets = gq.OfLetters()
 		g.seek(gq, g.storedOffset(gq))
@@ -141,6 +142,7 @@ func (g *Group) dropTrimmed() {
 				g.abandon(j)
 			}
 		}
+		g.FreeKeys(func(j *board.Job) bool { return j.Queue == gq && j.Offset < floor })
 		g.Alert(gq)
 	}
 }

@@ -9,27 +9,41 @@ import (
 
 // An ordered pop of RocketMQ returns several messages of a queue, which we call a run. The queue then waits until each of them is
 // acknowledged or due. This file adds that to the rule of package board.
+//
+// A work queue can ask for runs too. Its answer may have one for each key, and an acknowledged job never comes again.
 
 // run is the jobs of one line that a round is handing out. They have their records in one queue.
 type run struct {
 	line   *board.Line
 	gq     *board.Queue
 	length int
+
+	lengths map[*board.Line]int // of all runs of a work queue's request, whose records may lie in any queues
 }
 
 // extendRun counts a job that the round has handed out.
 func (r *round) extendRun(j *board.Job) {
-	if r.Order != board.InRuns || j.Line == nil {
-		return
+	switch {
+	case j.Line == nil:
+	case r.InRuns:
+		if r.run.lengths == nil {
+			r.run.lengths = map[*board.Line]int{}
+		}
+		r.run.line = j.Line
+		r.run.lengths[j.Line]++
+	case r.Order != board.InRuns:
+	case r.run.line != j.Line:
+		r.run = run{line: j.Line, gq: j.Queue, length: 1}
+	default:
+		r.run.length++
 	}
-	if r.run.line != j.Line {
-		r.run = run{line: j.Line, gq: j.Queue}
-	}
-	r.run.length++
 }
 
 // runIn returns how many jobs of a line need not keep a job from a queue back.
 func (r *round) runIn(l *board.Line, gq *board.Queue) int {
+	if r.InRuns {
+		return r.run.lengths[l]
+	}
 	if r.run.line == l && r.run.gq == gq {
 		return r.run.length
 	}

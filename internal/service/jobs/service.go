@@ -87,6 +87,8 @@ type Options struct {
 	Start func(key pops.GroupQueueKey, end int64) (int64, error)
 	// Advancing shows whether the store makes progress.
 	Advancing grace.Progress
+	// Timers has the scheduled jobs.
+	Timers Timers
 	// Tables are those of topics and groups.
 	Tables *listing.Tables
 }

@@ -178,7 +178,8 @@ func (r *round) takeNext(gq *board.Queue, q *consumequeue.Queue) error {
 	d := r.next()
 	d.unit = u
 	count := r.isSuspect(gq, gq.Next, u.PhysicalOffset)
-	needsContentNow := isCopy || r.Match != nil || count || r.Order == board.InRuns || r.Order == board.ByKey || r.readsLetters()
+	needsKey := r.Order == board.InRuns || r.Order == board.ByKey || r.HasReplaced()
+	needsContentNow := isCopy || r.Match != nil || count || needsKey || r.readsLetters()
 	if !needsContentNow && u.Valid() {
 		d.unread = q
 	} else if err := r.readUnit(gq.From, q, gq.Next, &d.unit, &d.Stored); err != nil {

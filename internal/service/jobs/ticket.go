@@ -4,21 +4,25 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
-	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 )
 
 // ticket is the receipt of package workqueue. Unlike a [Receipt], it need not have RocketMQ's form. It comes from a client, so Resume
 // compares each of its fields with the job.
 type ticket struct {
 	board.Position // of the record when the job was handed out
-	id             backlog.ID
+	id             jobid.ID
 	since          int64 // ms
 	attempt        uint32
 	seal           [sealSize]byte // of the topic and the group
@@ -38,7 +42,7 @@ func sealOf(k pops.Key) [sealSize]byte {
 // Ticket returns the text that names the attempt. The request must have been Resumable.
 func (d *Delivery) Ticket() [TicketSize]byte {
 	at := board.Position{From: d.source, ID: d.queueID, Offset: d.offset}
-	return ticket{at, d.Original().ID(), d.since, uint32(d.Attempt), d.queue.seal}.text()
+	return ticket{at, d.original().Place(), d.since, uint32(d.Attempt), d.queue.seal}.text()
 }
 
 func (t ticket) text() (text [TicketSize]byte) {
@@ -137,7 +141,7 @@ func (g *Group) resumeAt(q *Queue, t ticket, at board.Position) (*Delivery, erro
 	if j == nil || !j.IsWithWorker(g.Store.Now()) || j.Since != t.since {
 		return nil, nil
 	}
-	d := &Delivery{Lease: Lease{q, g, j, j.Offset, j.Lease, gq.ID}, source: gq.From, since: j.Since, deadline: j.Deadline}
+	d := &Delivery{Lease: g.leaseOn(q, j), source: gq.From, since: j.Since, deadline: j.Deadline}
 	switch err := g.readJob(j, &d.Stored); {
 	case reader.IsGone(err):
 		return nil, nil
@@ -145,8 +149,69 @@ func (g *Group) resumeAt(q *Queue, t ticket, at board.Position) (*Delivery, erro
 		return nil, err
 	}
 	d.Attempt = j.Attempt()
-	if d.Original().ID() != t.id || uint32(d.Attempt) != t.attempt {
+	if d.original().Place() != t.id || uint32(d.Attempt) != t.attempt {
 		return nil, nil
 	}
 	return d, nil
+}
+
+// AckTicket finishes the job of a ticket durably. The ticket's time may be over, if no later attempt has begun.
+func (q *Queue) AckTicket(ctx context.Context, text string) error {
+	return grace.Do(ctx, q.Service.Advancing, func(ctx context.Context) error {
+		d, err := q.Resume(ctx, text)
+		if err == nil {
+			err = d.useLocked(ctx, true, func(g *Group, j *board.Job) error { return g.writeAck(ctx, j) })
+		}
+		if err == nil {
+			return q.Service.AwaitDisk(ctx)
+		}
+		t, ok := parseTicket(text)
+		if !errors.Is(err, ErrExpired) || !ok || t.seal != q.seal {
+			return err
+		}
+		return q.ChangeJob(ctx, t.id, func(_ *Joint, e *Edit) error { return e.ackLate(t) })
+	})
+}
+
+// ackLate finishes the record that has followed the attempt of a ticket: its own, or its retry copy.
+func (e *Edit) ackLate(t ticket) error {
+	g := e.Group
+	copies, err := g.CopiesOf(t.id)
+	if err != nil {
+		return err
+	}
+	for _, at := range append(copies, t.Position) {
+		gq := g.ByKey[at.QueueKey]
+		if gq == nil {
+			continue
+		}
+		read, err := g.readUnfinished(at)
+		if err != nil {
+			return err
+		}
+		j := gq.Jobs[at.Offset]
+		if read == nil || !t.precedes(at, j, read) {
+			continue
+		}
+		if j == nil {
+			e.MarkDone(gq, at.Offset)
+			e.tally.finished++
+			e.Then(func() { g.AnnounceEnd(at) })
+		} else {
+			e.ack(j)
+		}
+		return nil
+	}
+	return g.expired(t.id.QueueID, t.id.Offset, errors.New("the job has ended, or was handed out again"))
+}
+
+// precedes reports whether the ticket names the last attempt before an unfinished record. j is nil if the group has not read that.
+func (t ticket) precedes(at board.Position, j *board.Job, read *Stored) bool {
+	if at == t.Position {
+		return j != nil && j.Since == t.since && read.Origin.Place() == t.id
+	}
+	firstAttempt, _ := strconv.ParseInt(read.Message.Property(reserved.FirstPop), 10, 64)
+	isOfSameLife := firstAttempt <= t.since // a redrive or a rewind counts the attempts again
+	isUntried := j == nil || j.Tries == 0 && j.Issued == 0
+	return isUntried && isOfSameLife && uint32(read.Message.ReconsumeTimes) == t.attempt
 }

@@ -26,6 +26,56 @@ func (s *Service) WithGroups(ctx context.Context, f func(groups map[pops.Key]*Gr
 	})
 }
 
+// Inspect calls f with mu held, and with a view of the other parts of the group. Its cost does not grow with the group's jobs.
+// The caller repeats it as [Service.WhenQueued] does.
+func (g *Group) Inspect(ctx context.Context, s *Service, f func(*backlog.View) error) error {
+	return g.withCopies(ctx, func(src source) error {
+		v, t := src.newView(), s.table.Load()
+		if t == nil {
+			return errRepeat
+		}
+		for _, k := range PartsOf(g.Key)[1:] {
+			if part := t.group(k); part != nil {
+				part.mu.Lock()
+				part.Describe(v.Jobs)
+				part.mu.Unlock()
+			}
+		}
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.term.Err() != nil {
+			return errRepeat
+		}
+		g.readNews()
+		g.dropTrimmed()
+		return f(v)
+	})
+}
+
+// WatchLocked is [board.Board.Watch] for a caller that holds mu, but does not when it calls stop.
+func (g *Group) WatchLocked(at board.Position) (ended <-chan struct{}, stop func()) {
+	ended, stopLocked := g.Watch(at)
+	return ended, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		stopLocked()
+	}
+}
+
+// WatchUnlocked is WatchLocked for a caller without a lock.
+func (g *Group) WatchUnlocked(at board.Position) (ended <-chan struct{}, stop func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.WatchLocked(at)
+}
+
+// AnnounceUnlocked is [board.Board.AnnounceEnd] for a caller without a lock.
+func (g *Group) AnnounceUnlocked(at board.Position) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.AnnounceEnd(at)
+}
+
 // withCopies calls f with the right to use shared.copies.
 func (s *shared) withCopies(ctx context.Context, f func(source) error) error {
 	return s.surveying.Do(ctx, func() error {

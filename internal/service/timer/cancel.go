@@ -11,6 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
+	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -43,9 +45,7 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 			return err
 		}
 		return s.runPass(ctx, func(p *pass) error {
-			if r == nil || !p.recall(at, r) {
-				p.end(at)
-			}
+			p.cancel(at, r)
 			return nil
 		})
 	})
@@ -59,11 +59,44 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 	return cmp.Or(s.store.Apply(ctx, c), err)
 }
 
+// CancelIn adds the end of some timers to a draft, and calls commit to store it. If one of them waits no more, it changes nothing
+// and reports false. The timers are given by their queue offsets.
+func (s *Service) CancelIn(ctx context.Context, d *batches.Draft, timers []int64, commit func() error) (waited bool, err error) {
+	fill := func(p *pass) error {
+		for _, at := range timers {
+			r, err := state.Intact(s.source, names.TimerTopic, 0, at)
+			if err != nil {
+				return err
+			}
+			p.cancel(at, r)
+		}
+		return nil
+	}
+	err = s.update(ctx, func() error {
+		if waited = s.allWait(timers); !waited {
+			return nil
+		}
+		return s.runPassIn(d, fill, commit)
+	})
+	return waited, err
+}
+
+func (s *Service) allWait(timers []int64) bool {
+	return !slices.ContainsFunc(timers, func(at int64) bool { return !s.index.Waits(at) })
+}
+
+// cancel ends a timer. Its record is nil if that is damaged.
+func (p *pass) cancel(at int64, r *commitlog.Record) {
+	if r == nil || !p.recall(at, r) {
+		p.end(at)
+	}
+}
+
 // EndTogether ends sets of timers, given by their queue offsets. It leaves a set alone unless all of it still waits.
 func (s *Service) EndTogether(ctx context.Context, sets [][]int64) (err error) {
 	fill := func(p *pass) error {
 		for ; len(sets) > 0 && p.fits(nil); sets = sets[1:] {
-			if !slices.ContainsFunc(sets[0], func(at int64) bool { return !s.index.Waits(at) }) {
+			if s.allWait(sets[0]) {
 				for _, at := range sets[0] {
 					p.end(at)
 				}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -179,6 +180,9 @@ func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid
 	p.properties.addNumbers(timerindex.PropertyEnqueued, r.StoreTimestamp/1000*1000)
 	p.properties.addNumbers(timerindex.PropertyDequeued, now)
 	p.properties.addServed(message.Properties(borrow(r.Properties)))
+	if !t.IsRevive() {
+		p.properties.addJobID(jobid.OfTimer(r, t.QueueID))
+	}
 	id := e.ArrivalQueue(topic, t.QueueID)
 	q := e.Queues.Lookup(topic, id)
 	if q == nil {

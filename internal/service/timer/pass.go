@@ -29,9 +29,17 @@ type pass struct {
 
 // runPass lets fill add records, and stores them. It also lists what has ended without a done list, as far as there is room.
 func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
+	d := s.opts.Batches.NewDraft()
+	defer d.Release()
+	d.Hurry()
+	d.MayUse(reserve.Completing)
+	return s.runPassIn(d, fill, func() error { return d.Commit(ctx) })
+}
+
+// runPassIn is runPass as the last part of a draft, which commit stores.
+func (s *Service) runPassIn(d *batches.Draft, fill func(*pass) error, commit func() error) error {
 	p := &s.pass
-	p.draft, p.size = s.opts.Batches.NewDraft(), 0
-	defer p.draft.Release()
+	p.draft, p.size = d, 0
 	p.doneList = timerindex.DoneList{Progress: s.unlisted.Progress, Done: p.doneList.Done[:0]}
 	if err := fill(p); err != nil {
 		return err
@@ -48,9 +56,7 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 	if err := p.draft.Add(&p.message); err != nil {
 		return err
 	}
-	p.draft.Hurry()
-	p.draft.MayUse(reserve.Completing)
-	err := p.draft.Commit(ctx)
+	err := commit()
 	if _, stored := p.draft.Stored(); !stored {
 		return err
 	}

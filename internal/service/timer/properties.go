@@ -6,7 +6,9 @@ import (
 	"unsafe"
 
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -20,7 +22,7 @@ func (p *properties) copyOf(list []byte, without ...string) {
 		name, _, rest := timerindex.CutProperty(list)
 		switch string(name) {
 		case message.PropertyCRC32, timerindex.PropertyOrigin, timerindex.PropertyEnqueued, timerindex.PropertyDequeued, timerindex.PropertyRollLabel,
-			timerindex.PropertyServed:
+			timerindex.PropertyServed, reserved.JobID:
 		default:
 			if !slices.Contains(without, borrow(name)) {
 				*p = append(*p, list[:len(list)-len(rest)]...)
@@ -49,6 +51,12 @@ func (p *properties) addNumbers(name string, numbers ...int64) {
 		*p = append(strconv.AppendInt(*p, n, 10), ' ')
 	}
 	(*p)[len(*p)-1] = 2
+}
+
+// addJobID adds the id of a timed job.
+func (p *properties) addJobID(id jobid.ID) {
+	*p = append(append(*p, reserved.JobID...), 1)
+	*p = append(id.AppendTo(*p), 2)
 }
 
 // list returns the list as the dialect ends it. It is valid until the next change.

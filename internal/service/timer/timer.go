@@ -64,6 +64,7 @@ type Service struct {
 	dropped  []int64             // the same for deleted topics; an export need not wait for their done list
 	exported exportMark
 	logged   time.Time // of the last failure of one message
+	roster   *roster   // nil until a work queue asks
 	takeover
 }
 
@@ -153,6 +154,7 @@ func (s *Service) Restore() error {
 	defer func() { <-s.turn }()
 	s.index, s.written, s.pruned, s.swept = nil, 0, nil, 0
 	s.unlisted, s.dropped, s.exported, s.takeover = timerindex.DoneList{}, nil, exportMark{}, takeover{}
+	s.roster = nil
 	s.restored.Store(true)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -60,6 +61,13 @@ type windowKey struct {
 type window struct {
 	from, to int64
 	copies   map[pops.Key][]Copy
+	byJob    map[pops.Key]*letterIndex // of the groups that were asked about single jobs
+}
+
+// letterIndex has the queue offsets of the dead letters of each job. It may list letters that are gone.
+type letterIndex struct {
+	places map[jobid.ID][]int64
+	next   int64 // queue offset of the first letter that it lacks
 }
 
 // read returns the copies in a queue from a queue offset on. The result is valid until the next call.
@@ -74,7 +82,7 @@ func (c *Copies) read(ctx context.Context, src Source, q windowKey, from int64) 
 		if c.windows == nil {
 			c.windows = map[windowKey]*window{}
 		}
-		w = &window{from, from, map[pops.Key][]Copy{}}
+		w = &window{from: from, to: from, copies: map[pops.Key][]Copy{}}
 		c.windows[q] = w
 	}
 	for w.dropBefore(from); w.to < end && ctx.Err() == nil; w.to++ {
@@ -144,6 +152,9 @@ func ownerOf(r *commitlog.Record, q windowKey) (k pops.Key, ok bool) {
 			return k, false
 		}
 	}
+	if !names.OfGroup([]byte(topic)) && topic != names.ScheduleTopic && propertyOf(r, reserved.Owner) != group { // a topic that a user has chosen
+		return k, false
+	}
 	k, from := pops.KeyOf(topic, group)
 	if from == pops.FromTopic { // a dead letter of POP can name its retry topic
 		k, _ = pops.KeyOf(propertyOf(r, message.PropertyRetryTopic), group)
@@ -162,14 +173,46 @@ func (v *View) DeadLetters(ctx context.Context, k pops.Key) ([]Copy, error) {
 }
 
 // DeadLettersOf is DeadLetters for one job. It can have several after a rewind.
-func (v *View) DeadLettersOf(ctx context.Context, k pops.Key, id ID) (found []Copy, _ error) {
-	list, err := v.lettersSinceRedrive(ctx, k)
-	for i := range list {
-		if list[i].Original.ID() == id && v.Jobs.Letters(k).EndOfLetter(list[i].At) == 0 {
-			found = append(found, list[i])
+func (v *View) DeadLettersOf(ctx context.Context, k pops.Key, id jobid.ID) ([]Copy, error) {
+	letters, err := v.lettersSinceRedrive(ctx, k)
+	found := v.Copies.ofJob(windowKey{names.Queue{Topic: k.DeadLetters()}, k.Name}, k, letters, id)
+	return slices.DeleteFunc(found, func(c Copy) bool { return v.Jobs.Letters(k).EndOfLetter(c.At) != 0 }), err
+}
+
+// LettersIn returns the dead letters of one job that its group has sent to a topic of the user's choice.
+func (v *View) LettersIn(ctx context.Context, topic string, k pops.Key, id jobid.ID) ([]Copy, error) {
+	q := windowKey{names.Queue{Topic: topic}, k.Name}
+	all, err := v.Copies.read(ctx, v.Source, q, 0)
+	return v.Copies.ofJob(q, k, all[k], id), err
+}
+
+// ofJob returns those of a group's letters that belong to one job. Only the first call looks at all of them.
+func (c *Copies) ofJob(q windowKey, k pops.Key, letters []Copy, id jobid.ID) (found []Copy) {
+	if len(letters) == 0 {
+		return nil
+	}
+	w := c.windows[q]
+	if w.byJob == nil {
+		w.byJob = map[pops.Key]*letterIndex{}
+	}
+	const idsOfLetter = 2
+	index := w.byJob[k]
+	if index == nil || len(index.places) > 2*idsOfLetter*len(letters) { // most of its letters are gone
+		index = &letterIndex{places: map[jobid.ID][]int64{}}
+		w.byJob[k] = index
+	}
+	for _, letter := range since(letters, index.next) {
+		for id := range letter.Original.IDs {
+			index.places[id] = append(index.places[id], letter.At)
+		}
+		index.next = letter.At + 1
+	}
+	for _, at := range index.places[id] {
+		if rest := since(letters, at); len(rest) > 0 && rest[0].At == at {
+			found = append(found, rest[0])
 		}
 	}
-	return found, err
+	return found
 }
 
 // lettersSinceRedrive returns the dead letters after the last redrive of all. A message without room for more properties names no

@@ -1,11 +1,11 @@
 package backlog
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/text/property"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
@@ -18,42 +18,55 @@ type Original struct {
 	StoreTime int64 // ms; without an Offset, a time at which the message was stored already
 	// StandIn tells the jobs without an Offset apart. It is the physical offset of the first copy, which later copies repeat.
 	StandIn int64
+	// Timed is the id that the job has had since its put, if it has waited as a timer. Otherwise it is zero.
+	Timed jobid.ID
 }
 
-// ID names a job, whichever record it has now.
-type ID struct {
-	QueueID int32 // -1 if Offset is an Original.StandIn
-	Offset  int64
+// Place returns the id that the place of the message gives to its job. A timed job answers to that id too.
+func (o Original) Place() jobid.ID {
+	if o.Offset < 0 {
+		return jobid.ID{QueueID: -1, Offset: o.StandIn}
+	}
+	return jobid.ID{QueueID: o.QueueID, Offset: o.Offset}
 }
-
-// String returns the form QUEUE:OFFSET.
-func (id ID) String() string { return fmt.Sprintf("%d:%d", id.QueueID, id.Offset) }
 
 // ID returns the id of the job.
-func (o Original) ID() ID {
-	if o.Offset < 0 {
-		return ID{-1, o.StandIn}
+func (o Original) ID() jobid.ID {
+	if o.Timed.IsTimed() {
+		return o.Timed
 	}
-	return ID{o.QueueID, o.Offset}
+	return o.Place()
+}
+
+// IDs yields each id that the job answers to.
+func (o Original) IDs(yield func(jobid.ID) bool) {
+	if yield(o.Place()) && o.Timed.IsTimed() {
+		yield(o.Timed)
+	}
 }
 
 // String returns the value of the property reserved.Original.
 func (o Original) String() string {
 	b := strconv.AppendInt(make([]byte, 0, 64), int64(o.QueueID), 10)
 	b = strconv.AppendInt(append(b, ' '), o.Offset, 10)
-	return string(strconv.AppendInt(append(b, ' '), o.StoreTime, 10))
+	b = strconv.AppendInt(append(b, ' '), o.StoreTime, 10)
+	if o.Timed.IsTimed() {
+		b = o.Timed.AppendTo(append(b, ' '))
+	}
+	return string(b)
 }
 
 // OriginalOf returns what the properties of a copy say. RocketMQ and earlier releases do not record the offset.
 func OriginalOf(r *commitlog.Record) Original {
 	id, rest, _ := strings.Cut(propertyOf(r, reserved.Original), " ")
-	offset, stored, _ := strings.Cut(rest, " ")
-	o := Original{QueueID: int32(number(id, 31)), Offset: number(offset, 63), StoreTime: number(stored, 63)}
+	offset, rest, _ := strings.Cut(rest, " ")
+	stored, timed, _ := strings.Cut(rest, " ")
+	o := Original{QueueID: int32(number(id, 31)), Offset: number(offset, 63), StoreTime: number(stored, 63), Timed: jobid.ParseTimed(timed)}
 	if o.QueueID >= 0 && o.Offset >= 0 && o.StoreTime >= 0 {
 		return o
 	}
 	_, id, _ = strings.Cut(propertyOf(r, reserved.Owner), " ")
-	o = Original{int32(number(id, 31)), -1, r.StoreTimestamp, number(propertyOf(r, reserved.StandIn), 63)}
+	o = Original{QueueID: int32(number(id, 31)), Offset: -1, StoreTime: r.StoreTimestamp, StandIn: number(propertyOf(r, reserved.StandIn), 63)}
 	if o.StandIn < 0 {
 		o.StandIn = r.PhysicalOffset
 	}

@@ -25,5 +25,5 @@ func FuzzOriginalOf(f *testing.F) {
 
 func TestARetryOfRocketMQHasOnlyATimeAndItsPlace(t *testing.T) {
 	r := commitlog.Record{PhysicalOffset: 4096, StoreTimestamp: 9, Properties: []byte("1ST_POP_TIME\x017\x02")}
-	require.Equal(t, Original{-1, -1, 7, 4096}, OriginalOf(&r))
+	require.Equal(t, Original{QueueID: -1, Offset: -1, StoreTime: 7, StandIn: 4096}, OriginalOf(&r))
 }

@@ -91,3 +91,6 @@ func (s Setter) Keep(p message.Properties) message.Properties {
 func ForRetry(p message.Properties) message.Properties {
 	return p.Delete(Owner).Delete(Rank).Delete(InOrder).Delete(StandIn).Delete(LastError).Delete(Died).Delete(FirstLetter)
 }
+
+// WithoutJob returns p for a message that is a new job, although it may be a copy of another.
+func WithoutJob(p message.Properties) message.Properties { return p.Delete(JobID).Delete(JobName) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/message"
@@ -57,7 +58,7 @@ func PendingRowOf(it *pending.Item) PendingRow {
 // jobIDOf returns the id of an item's job, or "" if the item is no job or does not name its original.
 func jobIDOf(it *pending.Item) string {
 	r := &it.Record
-	original := backlog.Original{QueueID: r.QueueID, Offset: r.QueueOffset}
+	original := backlog.Original{QueueID: r.QueueID, Offset: r.QueueOffset, Timed: jobid.Stated(&r.Record)}
 	if names.OfGroup(r.Topic) && string(r.Topic) != it.Topic {
 		original = backlog.OriginalOf(&r.Record)
 	} else if it.Kind != pending.Unacknowledged {

@@ -18,7 +18,7 @@ import (
 
 // WithoutWaits removes the properties that a broker sets itself, or that would make it repeat a delay or a transaction.
 func WithoutWaits(p message.Properties) message.Properties {
-	return without(p,
+	return without(reserved.WithoutJob(p),
 		message.PropertyDelay, message.PropertyTransactionPrepared, message.PropertyRealTopic, message.PropertyRealQueueID,
 		message.PropertyTimerDelayMillis, message.PropertyTimerDelaySeconds, message.PropertyTimerDeliverMillis,
 		timerindex.PropertyOut, timerindex.PropertyEnqueued, timerindex.PropertyDequeued, timerindex.PropertyRolls,

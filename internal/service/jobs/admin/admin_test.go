@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/test/jobtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -43,18 +44,18 @@ func TestCancelEndsAJobOfAnyStandingForGood(t *testing.T) {
 		left := []string{"running", "retrying", "dead", "unread"}
 		for i := range left {
 			require.Equal(r, left[i:], listed(r))
-			require.NoError(r, admin.Cancel(r.Context(), r.Queue, backlog.ID{Offset: int64(i)}))
+			require.NoError(r, admin.Cancel(r.Context(), r.Queue, jobid.ID{Offset: int64(i)}))
 		}
 		r.Crash()
 		require.Empty(r, listed(r))
-		require.ErrorIs(r, admin.Cancel(r.Context(), r.Queue, backlog.ID{}), rocketstore.ErrNotFound)
+		require.ErrorIs(r, admin.Cancel(r.Context(), r.Queue, jobid.ID{}), rocketstore.ErrNotFound)
 	})
 }
 
 func TestRetryNowEndsOnlyAWaitOrADeath(t *testing.T) {
 	withEachStanding(t, func(r *jobtest.Rig) {
 		for offset, want := range []error{admin.ErrNotWaiting, nil, nil, admin.ErrNotWaiting} {
-			require.ErrorIs(r, admin.RetryNow(r.Context(), r.Queue, backlog.ID{Offset: int64(offset)}), want)
+			require.ErrorIs(r, admin.RetryNow(r.Context(), r.Queue, jobid.ID{Offset: int64(offset)}), want)
 		}
 		time.Sleep(time.Second)
 		r.Receive("retrying", "dead", "unread")

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -21,7 +22,7 @@ import (
 // neither for a dead letter.
 type Chosen struct {
 	// Job finds the work even if it has moved to another copy since the list was made.
-	Job    *backlog.ID
+	Job    *jobid.ID
 	Pulled *pops.Place
 	Letter int64 // its queue offset
 
@@ -41,7 +42,7 @@ func CancelChosen(ctx context.Context, s *jobs.Service, k pops.Key, list []*Chos
 func RetryChosen(ctx context.Context, s *jobs.Service, k pops.Key, list []*Chosen) error {
 	return changeChosen(ctx, s, k, reserve.None, list, func(j *jobs.Joint, w *whereabouts) (bool, error) {
 		if len(w.letters) > 0 {
-			return true, redriveAlone(j, j.Edit(k), w.letters[0])
+			return true, redriveAlone(ctx, j, j.Edit(k), w.letters[0])
 		}
 		return endWaits(j.Edit(k), w.jobs, j.View.Now), nil
 	})

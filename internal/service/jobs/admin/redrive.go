@@ -24,7 +24,7 @@ func Redrive(ctx context.Context, s *jobs.Service, k pops.Key) (n int64, err err
 		for len(letters) > 0 && err == nil {
 			e, taken, added := j.Edit(k), 0, int64(0)
 			for ; taken < len(letters) && !j.Full(); taken++ {
-				err := redriveLetter(j, e, letters[taken])
+				err := redriveLetter(ctx, j, e, letters[taken])
 				if err == nil {
 					added++
 				} else if !errors.Is(err, mappedfile.ErrOutOfRange) || !hasExpired(s, k, letters[taken]) {
@@ -60,17 +60,20 @@ func endLetters(e *jobs.Edit, kind pops.MarkKind, offset int64) {
 }
 
 // redriveLetter gives a dead letter back in the way that the group has last consumed.
-func redriveLetter(j *jobs.Joint, e *jobs.Edit, c backlog.Copy) error {
-	if err := copyLetter(j, e, c); err != nil {
+func redriveLetter(ctx context.Context, j *jobs.Joint, e *jobs.Edit, c backlog.Copy) error {
+	if err := copyLetter(ctx, j, e, c); err != nil {
 		return fmt.Errorf("the dead letter at offset %d of %s: %w", c.At, e.Group.DeadLetters(), err)
 	}
 	return nil
 }
 
-func copyLetter(j *jobs.Joint, e *jobs.Edit, c backlog.Copy) error {
+func copyLetter(ctx context.Context, j *jobs.Joint, e *jobs.Edit, c backlog.Copy) error {
 	g := e.Group
 	read, err := j.ReadCopy(j.View, names.Queue{Topic: g.DeadLetters()}, c.At, c.Original)
 	if err != nil {
+		return err
+	}
+	if err := e.DropTakenName(ctx, read); err != nil {
 		return err
 	}
 	m := &read.Message

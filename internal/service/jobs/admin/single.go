@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -29,7 +31,21 @@ func (w *whereabouts) isEmpty() bool {
 }
 
 // Cancel ends a job in any state.
-func Cancel(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
+func Cancel(ctx context.Context, q *jobs.Queue, id jobid.ID) error {
+	g, t, err := findScheduled(ctx, q, id)
+	if err != nil {
+		return err
+	}
+	if t != nil {
+		err := g.Timers.Cancel(ctx, t.Physical)
+		if err == nil {
+			g.AnnounceUnlocked(t.Position())
+			return g.AwaitDisk(ctx)
+		}
+		if hasArrived := errors.Is(err, reader.ErrNotFound); !hasArrived {
+			return err
+		}
+	}
 	return q.ChangeJob(ctx, id, func(j *jobs.Joint, e *jobs.Edit) error {
 		w, err := find(ctx, j, e.Group, id)
 		if err != nil {
@@ -40,9 +56,25 @@ func Cancel(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
 	})
 }
 
+// findScheduled returns the timer of a job that is scheduled, or nil.
+func findScheduled(ctx context.Context, q *jobs.Queue, id jobid.ID) (*jobs.Group, *jobs.Timer, error) {
+	if !id.IsTimed() {
+		return nil, nil, nil
+	}
+	g, err := q.Current(ctx)
+	if err == nil {
+		err = q.WaitPuts(ctx)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	t, err := g.ScheduledWith(ctx, id)
+	return g, t, err
+}
+
 func cancelAll(j *jobs.Joint, e *jobs.Edit, w *whereabouts) error {
 	for _, open := range w.jobs {
-		if err := cancelJob(e, open); err != nil {
+		if err := e.Cancel(open); err != nil {
 			return err
 		}
 	}
@@ -58,33 +90,14 @@ func cancelAll(j *jobs.Joint, e *jobs.Edit, w *whereabouts) error {
 	return nil
 }
 
-// cancelJob finishes a job in the log. If a worker has it, its key stays taken until the worker answers or its time is over.
-func cancelJob(e *jobs.Edit, j *board.Job) error {
-	g, now := e.Group, e.Group.Store.Now()
-	isWithWorker, deadline := j.IsWithWorker(now), g.JobOf(j).Deadline
-	if isWithWorker && g.Order != board.Unordered {
-		if err := g.JoinLine(j); err != nil {
-			return err
-		}
-	}
-	e.Leave(j)
-	e.MarkCancelled(j.Queue, j.Offset, 1)
-	e.Claim(j, func() {
-		j.InterruptHandler(jobs.ErrCancelled)
-		if isWithWorker && j.Line != nil {
-			g.Cancel(j, deadline)
-		} else {
-			g.Finish(j)
-		}
-	})
-	return nil
-}
-
 // ErrNotWaiting is documented in package workqueue.
 var ErrNotWaiting = errors.New("the job waits for no retry")
 
 // RetryNow ends the wait of a job for its retry. Without such a wait, it redrives the job's oldest dead letter.
-func RetryNow(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
+func RetryNow(ctx context.Context, q *jobs.Queue, id jobid.ID) error {
+	if _, t, err := findScheduled(ctx, q, id); t != nil || err != nil {
+		return cmp.Or(err, fmt.Errorf("%w: it is scheduled", ErrNotWaiting))
+	}
 	return q.ChangeJob(ctx, id, func(j *jobs.Joint, e *jobs.Edit) error {
 		w, err := find(ctx, j, e.Group, id)
 		if err != nil {
@@ -107,13 +120,13 @@ func RetryNow(ctx context.Context, q *jobs.Queue, id backlog.ID) error {
 			return refusal
 		}
 		j.Use = reserve.None
-		return redriveAlone(j, e, w.letters[0])
+		return redriveAlone(ctx, j, e, w.letters[0])
 	})
 }
 
 // redriveAlone redrives one dead letter, and leaves the others.
-func redriveAlone(j *jobs.Joint, e *jobs.Edit, letter backlog.Copy) error {
-	if err := redriveLetter(j, e, letter); err != nil {
+func redriveAlone(ctx context.Context, j *jobs.Joint, e *jobs.Edit, letter backlog.Copy) error {
+	if err := redriveLetter(ctx, j, e, letter); err != nil {
 		return err
 	}
 	endLetters(e, pops.MarkLetterRedriven, letter.At)
@@ -121,10 +134,15 @@ func redriveAlone(j *jobs.Joint, e *jobs.Edit, letter backlog.Copy) error {
 }
 
 // find returns the whereabouts of a job, or an error if it has none.
-func find(ctx context.Context, j *jobs.Joint, g *jobs.Group, id backlog.ID) (*whereabouts, error) {
+func find(ctx context.Context, j *jobs.Joint, g *jobs.Group, id jobid.ID) (*whereabouts, error) {
 	w, err := findInQueues(g, id)
 	if err == nil {
-		err = findOthers(ctx, j, g, id, w)
+		for _, part := range j.Groups {
+			if part != g {
+				part.Describe(j.View.Jobs)
+			}
+		}
+		err = findOthers(ctx, j.View, g, id, w)
 	}
 	if err == nil && w.isEmpty() {
 		err = fmt.Errorf("%w: the job is unknown or finished", reader.ErrNotFound)
@@ -133,10 +151,19 @@ func find(ctx context.Context, j *jobs.Joint, g *jobs.Group, id backlog.ID) (*wh
 }
 
 // findInQueues returns the records of a job that lie in the queues of its group.
-func findInQueues(g *jobs.Group, id backlog.ID) (*whereabouts, error) {
+func findInQueues(g *jobs.Group, id jobid.ID) (*whereabouts, error) {
 	places, err := g.CopiesOf(id)
 	if err != nil {
 		return nil, err
+	}
+	if id.IsTimed() {
+		at, hasArrived, err := g.ArrivalOf(id)
+		if err != nil {
+			return nil, err
+		}
+		if hasArrived {
+			id = jobid.ID{QueueID: at.ID, Offset: at.Offset}
+		}
 	}
 	if at, ok := originalOf(g, id); ok {
 		places = append(places, at)
@@ -153,7 +180,7 @@ func findInQueues(g *jobs.Group, id backlog.ID) (*whereabouts, error) {
 }
 
 // originalOf returns the place of a message in the topic, if the group has yet to finish it there.
-func originalOf(g *jobs.Group, id backlog.ID) (_ board.Position, ok bool) {
+func originalOf(g *jobs.Group, id jobid.ID) (_ board.Position, ok bool) {
 	q := g.Store.Reader().Queue(g.Topic, id.QueueID)
 	first, end := g.Store.Held(q)
 	if id.Offset < first || id.Offset >= end {
@@ -166,19 +193,14 @@ func originalOf(g *jobs.Group, id backlog.ID) (_ board.Position, ok bool) {
 	return board.Position{QueueKey: gq.QueueKey, Offset: id.Offset}, gq.IsUnfinished(id.Offset)
 }
 
-// findOthers adds the records of a job that lie in no queue of its group.
-func findOthers(ctx context.Context, j *jobs.Joint, g *jobs.Group, id backlog.ID, to *whereabouts) error {
-	for _, part := range j.Groups {
-		if part != g {
-			part.Describe(j.View.Jobs)
-		}
-	}
+// findOthers adds the records of a job that lie in no queue of its group. The view has the other parts of the group.
+func findOthers(ctx context.Context, v *backlog.View, g *jobs.Group, id jobid.ID, to *whereabouts) error {
 	retries := g.RetryQueues()[0]
-	j.View.Jobs.Queues[g.Queue(retries.From, retries.ID)] = &pops.GroupQueue{Resets: retries.Resets}
-	letters, err1 := j.View.DeadLettersOf(ctx, g.Key, id)
-	scheduled, err2 := j.View.Scheduled(ctx, g.Key)
-	sentBack, err3 := j.View.SentBack(ctx, g.Key)
+	v.Jobs.Queues[g.Queue(retries.From, retries.ID)] = &pops.GroupQueue{Resets: retries.Resets}
+	letters, err1 := v.DeadLettersOf(ctx, g.Key, id)
+	scheduled, err2 := v.Scheduled(ctx, g.Key)
+	sentBack, err3 := v.SentBack(ctx, g.Key)
 	to.letters = letters
-	to.pulled = slices.DeleteFunc(append(scheduled, sentBack...), func(w backlog.Work) bool { return w.Original.ID() != id })
+	to.pulled = slices.DeleteFunc(append(scheduled, sentBack...), func(w backlog.Work) bool { return w.Original.ID() != id && w.Original.Place() != id })
 	return errors.Join(err1, err2, err3)
 }

@@ -29,6 +29,9 @@ type Board struct {
 	Renewed    map[*Job]struct{} // the jobs with a holder; it may list others
 	LastErrors map[*Job]string   // those that are newer than the records of their jobs
 
+	successions successions
+	watches     map[Position]*watch
+
 	ActiveQueues  fifo[*Queue] // it may list queues that are no longer active
 	ChangedQueues []*Queue
 
@@ -95,6 +98,19 @@ func (b *Board) Cancel(j *Job, deadline int64) {
 	b.Schedule(j, Cancelled, deadline)
 	b.forgetJob(j)
 	j.Queue.leave(j)
+}
+
+// FreeKeys ends the cancelled jobs that match, although their workers may still run.
+func (b *Board) FreeKeys(match func(*Job) bool) {
+	var cancelled []*Job
+	for _, j := range b.Timeline {
+		if j.State == Cancelled && match(j) {
+			cancelled = append(cancelled, j)
+		}
+	}
+	for _, j := range cancelled {
+		b.Finish(j)
+	}
 }
 
 // Schedule gives a job one of the timed states. Its lease goes on.
@@ -178,6 +194,9 @@ func (b *Board) Discard(j *Job) {
 
 // disown takes a job that is not waiting from its queue and its line.
 func (b *Board) disown(j *Job) {
+	if b.HasReplaced() {
+		b.leaveSuccession(j)
+	}
 	j.Queue.leave(j)
 	if l := j.Line; l != nil {
 		j.Line = nil

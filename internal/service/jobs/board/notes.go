@@ -10,8 +10,12 @@ type Position struct {
 	Offset int64
 }
 
-// forgetJob drops the error of a job that has ended.
+// Position returns the place of the job's record.
+func (j *Job) Position() Position { return Position{j.Queue.QueueKey, j.Offset} }
+
+// forgetJob drops the error of a job that has ended, and wakes those who wait for it.
 func (b *Board) forgetJob(j *Job) {
+	b.AnnounceEnd(j.Position())
 	delete(b.LastErrors, j)
 	if len(b.LastErrors) == 0 {
 		b.LastErrors = nil

@@ -42,7 +42,7 @@ func (b *Board) NeedsCopy(j *Job) bool {
 	switch {
 	case !j.isReadable():
 		return true
-	case b.StaysInPlace(j), b.SparesCopies:
+	case b.StaysInPlace(j), b.SparesCopies, j.Condition == following:
 		return false
 	case !b.IsOpen(): // a million messages may wait behind a key
 		return !j.InLine()
@@ -198,10 +198,10 @@ func (b *Board) Open(o Order, maxAttempts func() int) (behindKeys int) {
 }
 
 // Close undoes open, and drops what only workers have needed. The retry copies that the group has only lined up are unread again,
-// and the keys of cancelled jobs are free.
+// and the keys of cancelled jobs are free. Replaced jobs end.
 func (b *Board) Close() {
 	for _, j := range slices.Clone(b.Timeline) {
-		if j.State == Cancelled {
+		if j.State == Cancelled || j.Condition == Replaced {
 			b.Finish(j)
 		}
 	}

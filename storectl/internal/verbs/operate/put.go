@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/resume"
@@ -77,6 +78,6 @@ func putOne(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options,
 	if err != nil {
 		return r, err
 	}
-	r, err = s.PutLoose(ctx, m) // Close syncs, and neither a signal nor a timeout ends that wait
-	return r, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
+	stored, err := (*assembly.Store)(s).Put(ctx, m, assembly.Loose) // Close syncs, and neither a signal nor a timeout ends that wait
+	return rocketstore.PutResult(stored), errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 }
