@@ -150,5 +150,5 @@ func (g *Group) ForgetMarks(gq *board.Queue, saved int64) {
 	g.seek(gq, saved)
 	gq.MinPop, gq.PendingBefore, gq.Rewound, gq.Overtakers = gq.MaxPop+1, 0, false, nil
 	gq.ClearDone()
-	g.FreeKeys(func(j *board.Job) bool { return j.Line.Origin == gq })
+	g.FreeKeys(func(j *board.Job) bool { return j.Line.Origin == gq && j.Place < saved }) // a job that comes again waits for its old worker
 }

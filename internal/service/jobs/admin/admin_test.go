@@ -31,7 +31,7 @@ func withEachStanding(t *testing.T, test func(*jobtest.Rig)) {
 // listed returns the bodies of all jobs, by standing.
 func listed(r *jobtest.Rig) (bodies []string) {
 	for _, standing := range []admin.Standing{admin.Running, admin.Retrying, admin.Dead, admin.Unread} {
-		for job, err := range admin.List(r.Context(), r.Queue, standing) {
+		for job, err := range admin.List(r.Context(), r.Queue, standing, nil) {
 			require.NoError(r, err)
 			bodies = append(bodies, string(job.Message.Body))
 		}
