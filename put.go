@@ -33,7 +33,7 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // [Store.EndTransaction].
 //
 // A message with a future time of delivery, up to ten years ahead, waits in rmq_sys_wheel_timer, and the result describes that
-// record. See [message.Message.SetDeliverAt] and [Store.CancelTimer]. A delay level replaces the time.
+// record, apart from its QueueOffset. See [message.Message.SetDeliverAt] and [Store.CancelTimer]. A delay level replaces the time.
 //
 // The store reads three topics itself: SCHEDULE_TOPIC_XXXX, RMQ_SYS_TRANS_HALF_TOPIC and RMQ_SYS_TRANS_OP_HALF_TOPIC. A put to one
 // of them acts like the store's own record there, and may end a transaction. TRANS_CHECK_MAX_TIME_TOPIC and rmq_sys_wheel_timer belong

@@ -48,7 +48,7 @@ func (j *Job) set(d *jobs.Delivery, receipt string) {
 	j.Offset, j.StoreTime = original.Offset, time.UnixMilli(original.StoreTime)
 }
 
-// ID returns the id that the job has in all its attempts.
+// ID returns the id that the job has had since its put.
 func (j *Job) ID() ID { return j.id }
 
 // Ack finishes the job. A crash within the next second may still repeat it; [Job.AckIn] prevents that, and so does a later

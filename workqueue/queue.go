@@ -1,8 +1,10 @@
 // Package workqueue hands the messages of a topic to workers, who acknowledge them singly and in any order. A job that is not
 // acknowledged always comes again, also after a crash or a change of leader, until it becomes a dead letter.
 //
-// [Queue.Run] calls a handler for each job. [Queue.List], [Queue.Cancel] and [Queue.RetryNow] serve an admin page. [Queue.Receive],
-// [Queue.TryReceive] and [Queue.Resume] are for programs that pass jobs on, such as brokers.
+//   - [Queue.Put] stores a job, perhaps with a time and a name, and [Queue.Repeat] keeps one coming.
+//   - [Queue.Run] calls a handler for each job. [Queue.Receive] leaves the loop to you.
+//   - [Queue.Get], [Queue.Find], [Queue.Wait] and [Queue.List] ask about jobs. [Queue.Cancel] and [Queue.RetryNow] change one.
+//   - [Queue.Lease], [Queue.Ack] and [Queue.Resume] are for servers that pass jobs on to their clients.
 //
 // Any number of goroutines may share a [Queue] and its jobs. The state on disk is that of RocketMQ 5's POP consumption.
 // docs/embed/workqueues.md says what is durable when.
@@ -32,7 +34,7 @@ var (
 	ErrExpired = jobs.ErrExpired
 	// ErrInUse reports that the store already has an open queue for this topic and group.
 	ErrInUse = jobs.ErrInUse
-	// ErrNotWaiting reports that [Queue.RetryNow] has found its job unread or running.
+	// ErrNotWaiting reports that [Queue.RetryNow] has found its job scheduled, unread or running.
 	ErrNotWaiting = admin.ErrNotWaiting
 )
 

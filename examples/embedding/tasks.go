@@ -123,7 +123,7 @@ func work(ctx context.Context, q *workqueue.Queue, handle func(*message.Message)
 }
 
 func fetch(ctx context.Context, q *workqueue.Queue, n int, send func(receipt string, m *message.Message)) error {
-	jobs, err := q.TryReceive(ctx, n) // it does not wait; Receive does
+	jobs, err := q.Lease(ctx, n, &workqueue.LeaseOptions{NoWait: true})
 	for _, job := range jobs {
 		send(job.Receipt, job.Message)
 	}
@@ -131,11 +131,7 @@ func fetch(ctx context.Context, q *workqueue.Queue, n int, send func(receipt str
 }
 
 func acknowledge(ctx context.Context, q *workqueue.Queue, receipt string) error {
-	job, err := q.Resume(ctx, receipt) // ErrExpired: too late, or no receipt of this queue
-	if err != nil {
-		return err
-	}
-	return job.Ack(ctx)
+	return q.Ack(ctx, receipt) // ErrExpired: the job was handed out again, or that is no receipt of this queue
 }
 
 func keepNewest(ctx context.Context, store *rocketstore.Store, topic string, n int64) error {

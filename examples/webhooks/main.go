@@ -22,7 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-const topic, group, nightlyTag = "Hooks", "sender", "nightly"
+const topic, group, nightly = "Hooks", "sender", "nightly"
 
 // poster follows no redirect, because that would turn a POST into a GET.
 var poster = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -67,7 +67,7 @@ func serve(ctx context.Context, dir string, listener net.Listener, receiver stri
 		return err
 	}
 	s := &service{store, queue, receiver}
-	if err := s.planNightly(ctx); err != nil {
+	if err := queue.Repeat(ctx, nightly, workqueue.Every(24*time.Hour), &message.Message{Body: []byte("report")}); err != nil {
 		return err
 	}
 	server := &http.Server{Handler: s.routes(), ReadTimeout: 10 * time.Second}
@@ -79,29 +79,30 @@ func serve(ctx context.Context, dir string, listener net.Listener, receiver stri
 // accept stores an event, unless its customer has sent the same Idempotency-Key before.
 func (s *service) accept(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<20))
-	m := &message.Message{Topic: topic, Body: body}
+	m := &message.Message{Body: body}
 	if err := errors.Join(err, m.SetOrderKey(r.PathValue("customer"))); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 	batch := s.store.NewBatch()
-	batch.Put(m)
+	id := s.queue.PutIn(batch, m, nil)
 	if key := r.Header.Get("Idempotency-Key"); key != "" {
 		batch.IfNew(fmt.Sprintf("event %q %q", m.OrderKey(), key))
 	}
-	switch results, err := batch.Commit(r.Context()); {
+	_, err = batch.Commit(r.Context())
+	switch {
 	case errors.Is(err, rocketstore.ErrDuplicate):
 		fmt.Fprintln(w, "accepted before")
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
-		fmt.Fprintln(w, workqueue.ID{QueueID: m.QueueID, Offset: results[0].QueueOffset})
+		fmt.Fprintln(w, id)
 	}
 }
 
 // handle makes one attempt at a job. Its error becomes the job's LastError.
 func (s *service) handle(ctx context.Context, job *workqueue.Job) error {
-	if job.Message.Tag() == nightlyTag {
+	if job.Name == nightly {
 		return s.report(ctx)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.receiver, bytes.NewReader(job.Message.Body))
@@ -131,22 +132,5 @@ func (s *service) report(ctx context.Context) error {
 		return err
 	}
 	log.Printf("%d events wait for a retry, and %d are dead", status.Retrying, status.DeadLetters)
-	return s.planNightly(ctx)
-}
-
-// planNightly puts a job for the next midnight in UTC. Its id makes sure that there is one, however often the service starts.
-func (s *service) planNightly(ctx context.Context) error {
-	midnight := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, 1)
-	m := &message.Message{Topic: topic, Body: []byte("nightly report")}
-	m.SetDeliverAt(midnight)
-	if err := m.SetTag(nightlyTag); err != nil {
-		return err
-	}
-	batch := s.store.NewBatch()
-	batch.Put(m)
-	batch.IfNew("nightly " + midnight.Format(time.DateOnly))
-	if _, err := batch.Commit(ctx); !errors.Is(err, rocketstore.ErrDuplicate) {
-		return err
-	}
 	return nil
 }

@@ -88,7 +88,7 @@ func (s *Stored) takeHistory(at int64) {
 	p := &s.Message.Properties
 	s.LastError, _ = p.Get(reserved.LastError)
 	_, s.Died = p.Get(reserved.Died)
-	*p = p.Delete(reserved.Original).Delete(reserved.StandIn).Delete(reserved.LastError).Delete(reserved.Died)
+	*p = p.Delete(reserved.Original).Delete(reserved.JobOriginal).Delete(reserved.StandIn).Delete(reserved.LastError).Delete(reserved.Died)
 	s.takeRank(at)
 }
 
@@ -167,7 +167,7 @@ func (e *Edit) AddCopy(of *Stored, m message.Message, topic string, attempts int
 	encoder := e.Group.Store.Encoder()
 	m.Topic, m.QueueID, m.ReconsumeTimes, m.StoreHost = topic, 0, int32(attempts), message.Host{}
 	m.Properties = reserved.ForRetry(m.Properties).Delete(message.PropertyMultiDispatch).Delete(message.PropertyCRC32)
-	m.Properties = m.Properties.Delete(reserved.JobID) // reserved.Original has it; for a reader of dead letters, the copy is another job
+	m.Properties = m.Properties.Delete(reserved.JobID).Delete(reserved.JobOriginal)
 	if m.Properties, err = encoder.WithProperties(m.Properties, more...); err != nil {
 		return err
 	}
@@ -225,6 +225,9 @@ func (e *Edit) addCopyWithError(read *Stored, topic string, attempts int, more [
 func (s *Stored) withOriginal(namesAndValues ...string) []string {
 	if s.Origin.Offset < 0 {
 		return append(namesAndValues, reserved.StandIn, strconv.FormatInt(s.Origin.StandIn, 10))
+	}
+	if s.Origin.Timed.IsTimed() {
+		namesAndValues = append(namesAndValues, reserved.JobOriginal, s.Origin.Timed.String())
 	}
 	return append(namesAndValues, reserved.Original, s.Origin.String())
 }

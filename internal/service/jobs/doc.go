@@ -14,6 +14,9 @@
 // A [Queue] is an open [Group]. A round (receive.go) finds jobs, a lease (lease.go) settles one, and a tick (flush.go) records the slow
 // ones. Each write is an edit (edit.go), which tells the board once it is stored. The job of a handler does not run out of time (renewal.go).
 //
+// A user's batch can finish jobs and put named ones (batch.go). names.go finds the job of a name, among the timers (scheduled.go) and in the
+// group's queues (indexes.go).
+//
 // # What is stored
 //
 // Jobs start in memory, because most are finished at once. The group's offset waits at the first open job, so a crash loses
@@ -53,6 +56,6 @@
 //     the clock now and then, because the clock may jump.
 //   - A round looks only at the active queues. A tick looks only at the changed ones, and there only at the loose jobs.
 //
-// Lock order: shared.Turn, the delivery of delays, shared.surveying, Group.mu, Group.reading, audiences.mu, news.mu.
+// Lock order: shared.Turn, the delivery of delays, shared.surveying, Group.mu, the turn of the timers, Group.reading, audiences.mu, news.mu.
 // No write holds Group.mu; it claims its jobs instead.
 package jobs

@@ -29,6 +29,11 @@
 //
 // [Service.Cancel] is a pass too. RocketMQ reads no done lists, so the pass adds the record by which RocketMQ cancels a timer, a recall.
 //
+// # Jobs
+//
+// To a work queue, a timer is a scheduled job. Its delivered copy gets the job's id; see package jobid. roster.go finds the waiting timers
+// by topic and by name, and [Service.CancelIn] ends one inside the batch that replaces it.
+//
 // # Retention
 //
 // [Service.Name] lists the waiting timers, and retention keeps their records when their segments go. Earlier releases rolled them

@@ -49,20 +49,16 @@ func (o Original) IDs(yield func(jobid.ID) bool) {
 func (o Original) String() string {
 	b := strconv.AppendInt(make([]byte, 0, 64), int64(o.QueueID), 10)
 	b = strconv.AppendInt(append(b, ' '), o.Offset, 10)
-	b = strconv.AppendInt(append(b, ' '), o.StoreTime, 10)
-	if o.Timed.IsTimed() {
-		b = o.Timed.AppendTo(append(b, ' '))
-	}
-	return string(b)
+	return string(strconv.AppendInt(append(b, ' '), o.StoreTime, 10))
 }
 
 // OriginalOf returns what the properties of a copy say. RocketMQ and earlier releases do not record the offset.
 func OriginalOf(r *commitlog.Record) Original {
 	id, rest, _ := strings.Cut(propertyOf(r, reserved.Original), " ")
-	offset, rest, _ := strings.Cut(rest, " ")
-	stored, timed, _ := strings.Cut(rest, " ")
-	o := Original{QueueID: int32(number(id, 31)), Offset: number(offset, 63), StoreTime: number(stored, 63), Timed: jobid.ParseTimed(timed)}
+	offset, stored, _ := strings.Cut(rest, " ")
+	o := Original{QueueID: int32(number(id, 31)), Offset: number(offset, 63), StoreTime: number(stored, 63)}
 	if o.QueueID >= 0 && o.Offset >= 0 && o.StoreTime >= 0 {
+		o.Timed = jobid.ParseTimed(propertyOf(r, reserved.JobOriginal))
 		return o
 	}
 	_, id, _ = strings.Cut(propertyOf(r, reserved.Owner), " ")

@@ -93,4 +93,6 @@ func ForRetry(p message.Properties) message.Properties {
 }
 
 // WithoutJob returns p for a message that is a new job, although it may be a copy of another.
-func WithoutJob(p message.Properties) message.Properties { return p.Delete(JobID).Delete(JobName) }
+func WithoutJob(p message.Properties) message.Properties {
+	return p.Delete(JobID).Delete(JobOriginal).Delete(JobName)
+}

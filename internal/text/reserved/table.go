@@ -53,8 +53,7 @@ const (
 	Rank = "_SYS_POP_RANK"
 	// InOrder marks the copies of ordered jobs that v0.3.0 and v0.4.0 have moved. It has no effect.
 	InOrder = "_SYS_POP_IN_ORDER"
-	// Original holds the queue id, the queue offset and the store time of the message of which a job is a copy. The id of a timed
-	// job follows.
+	// Original holds the queue id, the queue offset and the store time of the message of which a job is a copy.
 	Original = "_SYS_ORIGINAL"
 	// StandIn holds the number that identifies the job of a copy without an Original.
 	StandIn = "_SYS_POP_ID"
@@ -68,6 +67,8 @@ const (
 	JobPrefix = "_SYS_JOB_"
 	// JobID holds the id of a timed job in its delivered copy, and in a timer that has got another queue offset.
 	JobID = JobPrefix + "ID"
+	// JobOriginal holds that id in a retry or a dead letter. For those who read dead letters, each is a job of its own.
+	JobOriginal = JobPrefix + "ORIGINAL"
 	// JobName holds a group, a space and the name that the job has in that group.
 	JobName = JobPrefix + "NAME"
 	// Handle holds the receipt handle of a popped retry. For a message without it, the client builds the handle.
@@ -103,7 +104,7 @@ var Table = []Row{
 		"TRANS_OFFSET", Handle, "POP_CK_OFFSET"),
 	rowsOf(Property, Program, message.PropertyTransactionCheckTimes),
 	rowsOf(Property, Store, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyPreparedQueueOffset,
-		"TIMER_ORIGIN", "TIMER_ROLL_LABEL", JobID, JobName, message.PropertyCRC32, message.PropertyMultiQueueOffset),
+		"TIMER_ORIGIN", "TIMER_ROLL_LABEL", JobID, JobOriginal, JobName, message.PropertyCRC32, message.PropertyMultiQueueOffset),
 
 	// The store corrects the two flags for IPv6 to match the hosts.
 	flags(Client, message.FlagCompressed, message.FlagLZ4, message.FlagZSTD, message.FlagZLIB, message.FlagMultiTags, message.FlagPrepared,

@@ -26,6 +26,8 @@
 // finish a job in any state. A job that is read from the log starts in the state that the log implies. The table successors lists all
 // transitions, and any other one panics.
 //
+// A put can replace a running job; see succession.go.
+//
 // Two facts go with the state. The type Logged says what the log knows about the job, and so what a crash would leave of it. The type
 // Condition says whether its record is still there.
 package board
