@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/jobid"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -38,7 +39,10 @@ func (q *Queue) Put(ctx context.Context, m *message.Message, o *PutOptions) (ID,
 	if o != nil && o.Name != "" {
 		b := q.store.NewBatch()
 		id := q.PutIn(b, m, o)
-		_, err := b.Commit(context.WithoutCancel(ctx)) // a put stores its message even if ctx has ended
+		err := grace.Do(ctx, q.core.Service.Advancing, func(ctx context.Context) error { // a put stores its message even if ctx has ended
+			_, err := b.Commit(ctx)
+			return err
+		})
 		return *id, err
 	}
 	id := noID

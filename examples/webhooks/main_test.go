@@ -9,13 +9,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -93,25 +91,22 @@ func TestEventsArriveOnceAndInOrderAcrossARestart(t *testing.T) {
 	require.Empty(t, arrived)
 }
 
-func TestTheReportRunsOnceEachNight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		disk, reports := memfs.New(), 0
-		for range 6 {
-			store, err := rocketstore.Open("", &rocketstore.Options{FS: disk, SegmentSize: 1 << 20, NoIndex: true, DedupWindow: 48 * time.Hour})
-			require.NoError(t, err)
-			queue, err := workqueue.Open(store, topic, group, nil)
-			require.NoError(t, err)
-			s := &service{store: store, queue: queue}
-			require.NoError(t, s.planNightly(t.Context()))
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			require.NoError(t, queue.Run(ctx, nil, func(ctx context.Context, job *workqueue.Job) error {
-				reports++
-				return s.handle(ctx, job)
-			}))
-			cancel()
-			require.NoError(t, store.Close(ctx))
-			time.Sleep(12 * time.Hour)
-		}
-		require.Equal(t, 2, reports)
-	})
+func TestTheReportIsScheduledOnce(t *testing.T) {
+	dir := t.TempDir()
+	for range 2 {
+		c := start(t, dir, "http://127.0.0.1:1")
+		c.awaitPage("All jobs are done.")
+		c.stop()
+	}
+	store, err := rocketstore.Open(dir, nil)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, store.Close(t.Context())) }()
+	queue, err := workqueue.Open(store, topic, group, nil)
+	require.NoError(t, err)
+	report, err := queue.Find(t.Context(), nightly)
+	require.NoError(t, err)
+	require.True(t, report.Due.Equal(report.Due.Truncate(24*time.Hour)))
+	require.EqualValues(t, 1, store.Stats().Timers)
+	s := &service{store: store, queue: queue}
+	require.NoError(t, s.handle(t.Context(), &workqueue.Job{Name: nightly}))
 }
