@@ -91,7 +91,7 @@ func (j *Job) Postpone(ctx context.Context, d time.Duration) error {
 // that a shutdown has interrupted, and Postpone for one that cannot start yet.
 func (j *Job) Release(ctx context.Context) error { return j.lease.Release(ctx) }
 
-// Extend makes the invisible time end d from now. The attempt and the receipt stay the same.
+// Extend makes the invisible time end d from now. The attempt and the receipt stay the same. With 0, the job is out of time at once.
 func (j *Job) Extend(ctx context.Context, d time.Duration) error {
 	if err := checkDuration("the new invisible time", d); err != nil {
 		return err

@@ -176,3 +176,27 @@ func TestKeyOfACancelledJobIsFreedWithItsMessage(t *testing.T) {
 		})
 	}
 }
+
+func TestLastAttemptThatEndsWhileTheQueueIsClosedMakesADeadLetter(t *testing.T) {
+	inAllOrders(t, func(r *rig) {
+		r.putLettered("a1")
+		r.lease(1, workqueue.LeaseOptions{Invisible: time.Second}, "a1")
+		r.pass(time.Second)
+		r.lease(1, workqueue.LeaseOptions{}, "a1")
+		r.ok(r.store.Close(r.ctx))
+		r.openStore()
+		r.pass(2 * time.Hour)
+		r.openQueue(topic, group)
+		r.pass(0)
+		r.requireState(workqueue.ID{}, workqueue.Dead)
+	})
+}
+
+func TestLeaseWithoutAWaitSeesAJobWhoseTimeIsOver(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a")
+		for range 10 {
+			r.ok(r.lease(1, workqueue.LeaseOptions{}, "a")[0].Extend(r.ctx, 0))
+		}
+	})
+}

@@ -73,7 +73,7 @@ type Info struct {
 // List continues after an error that matches [rocketstore.ErrCorrupt]. Any other error is the last value.
 func (q *Queue) List(ctx context.Context, s State) iter.Seq2[Info, error] { return q.list(ctx, s, nil) }
 
-// ListAfter is [Queue.List] for the next page: it begins after the job with an id, which may have left the state meanwhile.
+// ListAfter is [Queue.List] for the next page: it begins after the last job of a page, which may have left the state meanwhile.
 // Lists have the order of the puts, queue by queue. A timed job joins that order when it arrives.
 func (q *Queue) ListAfter(ctx context.Context, s State, id ID) iter.Seq2[Info, error] {
 	return q.list(ctx, s, (*jobid.ID)(&id))

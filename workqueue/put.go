@@ -36,25 +36,25 @@ type PutOptions struct {
 //
 // If the name is taken, Put stores nothing. It returns the id of the job that has the name, and [rocketstore.ErrDuplicate].
 func (q *Queue) Put(ctx context.Context, m *message.Message, o *PutOptions) (ID, error) {
-	if o != nil && o.Name != "" {
-		b := q.store.NewBatch()
-		id := q.PutIn(b, m, o)
-		err := grace.Do(ctx, q.core.Service.Advancing, func(ctx context.Context) error { // a put stores its message even if ctx has ended
-			_, err := b.Commit(ctx)
-			return err
-		})
-		return *id, err
-	}
-	id := noID
-	own, err := q.messageOf(m, cmp.Or(o, &PutOptions{}))
+	o = cmp.Or(o, &PutOptions{})
+	own, err := q.messageOf(m, o)
 	if err != nil {
-		return id, err
+		return noID, err
 	}
-	result, err := q.store.Put(ctx, &own)
-	if result.Size > 0 {
-		id = ID{own.QueueID, result.QueueOffset}
+	if o.Name == "" {
+		result, err := q.store.Put(ctx, &own)
+		if result.Size == 0 {
+			return noID, err
+		}
+		return ID{own.QueueID, result.QueueOffset}, err
 	}
-	return id, err
+	b, p := q.store.NewBatch(), &jobs.Put{Name: o.Name, Replace: o.Replace}
+	q.core.PutIn(b, p, &own)
+	err = grace.Do(ctx, q.core.Service.Advancing, func(ctx context.Context) error { // a put stores its message even if ctx has ended
+		_, err := b.Commit(ctx)
+		return err
+	})
+	return ID(p.ID), err
 }
 
 // noID names no job, unlike the zero ID.
@@ -74,9 +74,11 @@ func (q *Queue) PutIn(b *rocketstore.Batch, m *message.Message, o *PutOptions) *
 const maxName = 512
 
 func checkName(name string) error {
-	if len(name) > maxName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
-		return fmt.Errorf("%w: the name %.40q has %d bytes, want at most %d bytes of UTF-8 without control characters",
-			rocketstore.ErrMessageIllegal, name, len(name), maxName)
+	switch {
+	case len(name) > maxName:
+		return fmt.Errorf("%w: the name %.40q has %d bytes, want at most %d", rocketstore.ErrMessageIllegal, name, len(name), maxName)
+	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
+		return fmt.Errorf("%w: invalid name %.100q: want UTF-8 without control characters", rocketstore.ErrMessageIllegal, name)
 	}
 	return nil
 }

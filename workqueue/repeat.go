@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/jobid"
@@ -20,10 +22,10 @@ import (
 // far the schedule is covered. The next start continues from there, and makes up one run if the schedule had any meanwhile.
 
 // Repeat keeps a job with a name coming on a schedule, while the queue is open. Call it at each start: that adds nothing, but
-// a changed schedule or body replaces a run that is still scheduled. The schedule is [Every], or one of a cron library. Its Next gets
+// a changed schedule or message replaces a run that is still scheduled. The schedule is [Every], or one of a cron library. Its Next gets
 // local time, and returns a later time, or the zero time after its last run.
 //
-// The next run is scheduled when the last one is finished, cancelled or dead. So runs never overlap, and the times that pass during
+// The next run is scheduled a moment after the last one is finished, cancelled or dead. So runs never overlap, and the times that pass during
 // a run or its retries are left out. If times were missed during a stop, one run makes up for them.
 //
 // A member of a broker group that does not lead returns nil, and goes on once it leads. So call Repeat on each member.
@@ -140,32 +142,41 @@ func (r *repeat) keepPlanning(ctx context.Context, run ID, err error) {
 // the last run has ended a moment ago, so that no time was missed.
 func (r *repeat) plan(ctx context.Context, justEnded bool) (ID, error) {
 	now := time.UnixMilli(r.queue.core.Service.Store.Now())
-	run, err := r.queue.Find(ctx, r.name)
-	if err != nil && !errors.Is(err, rocketstore.ErrNotFound) {
-		return noID, err
-	}
-	isUnfinished := err == nil
-	done, known, err := r.load(ctx)
+	run, last, err := r.lookUp(ctx)
+	isScheduled := run != nil && run.State == Scheduled && run.Due.After(now)
 	switch {
 	case err != nil:
 		return noID, err
-	case !isUnfinished && known && (!justEnded || done.upTo.After(now)):
-		return r.put(ctx, done.upTo, now, false)
-	case !isUnfinished:
+	case last == nil && r.next(now).IsZero():
+		return noID, fmt.Errorf("the schedule has no time after %v", now)
+	case last == nil && isScheduled:
+		return noID, fmt.Errorf("the scheduled job %v has that name; cancel it, or choose another name: %w", run.ID, rocketstore.ErrDuplicate)
+	case run == nil && last != nil && (!justEnded || last.upTo.After(now)):
+		return r.put(ctx, last.upTo, now, false)
+	case run == nil:
 		return r.put(ctx, now, now, false)
-	case run.State == Scheduled && run.Due.After(now):
-		if !known {
-			return r.put(ctx, now, now, true)
+	case isScheduled:
+		if last.checksum != r.checksum() || r.next(last.from).UnixMilli() != run.Due.UnixMilli() {
+			return r.put(ctx, last.from, now, true)
 		}
-		if r.next(done.from).UnixMilli() != run.Due.UnixMilli() || !bytes.Equal(run.Message.Body, r.message.Body) {
-			return r.put(ctx, done.from, now, true)
-		}
-	case !known || !r.next(done.upTo).After(now): // this run makes up for the times since
+	case last == nil || !r.next(last.upTo).After(now): // this run makes up for the times since
 		b := r.queue.store.NewBatch()
-		r.save(b, coverage{now, now})
+		r.save(b, now, now)
 		_, err = b.Commit(ctx)
 	}
 	return run.ID, err
+}
+
+// lookUp returns the unfinished job of the name, and the value of the last run. Either may be nil.
+func (r *repeat) lookUp(ctx context.Context) (run *Info, last *coverage, _ error) {
+	info, err := r.queue.Find(ctx, r.name)
+	if err == nil {
+		run = &info
+	} else if !errors.Is(err, rocketstore.ErrNotFound) {
+		return nil, nil, err
+	}
+	last, err = r.load(ctx)
+	return run, last, err
 }
 
 // put stores the first run after a time.
@@ -177,13 +188,13 @@ func (r *repeat) put(ctx context.Context, from, now time.Time, replace bool) (ID
 	if !due.After(from) {
 		return noID, fmt.Errorf("after %v the schedule returns %v, want a later time", from, due)
 	}
-	covered := coverage{from, due}
+	upTo := due
 	if now.After(due) {
-		covered.upTo = now
+		upTo = now
 	}
 	b := r.queue.store.NewBatch()
 	run := r.queue.PutIn(b, &r.message, &PutOptions{Name: r.name, At: due, Replace: replace})
-	r.save(b, covered)
+	r.save(b, from, upTo)
 	_, err := b.Commit(ctx)
 	if errors.Is(err, rocketstore.ErrDuplicate) { // the program has put a job of that name since the search
 		return *run, nil
@@ -193,19 +204,14 @@ func (r *repeat) put(ctx context.Context, from, now time.Time, replace bool) (ID
 
 // erase removes the next run, and then the value. A crash in between leaves a state in which the call can be repeated.
 func (r *repeat) erase(ctx context.Context) error {
-	run, err := r.queue.Find(ctx, r.name)
-	if err != nil && !errors.Is(err, rocketstore.ErrNotFound) {
-		return err
-	}
-	isWaiting := err == nil && run.State != Running
-	_, known, err := r.load(ctx)
+	run, last, err := r.lookUp(ctx)
 	if err != nil {
 		return err
 	}
-	if !known {
-		return fmt.Errorf("%w: the name has no schedule", rocketstore.ErrNotFound)
+	if last == nil {
+		return fmt.Errorf("the name has no schedule: %w", rocketstore.ErrNotFound)
 	}
-	if isWaiting {
+	if run != nil && run.State != Running {
 		if err := r.queue.Cancel(ctx, run.ID); err != nil && !errors.Is(err, rocketstore.ErrNotFound) {
 			return err
 		}
@@ -217,21 +223,35 @@ func (r *repeat) erase(ctx context.Context) error {
 }
 
 // coverage is the value of a repeating job. Its last run is the first after from, and stands for all times of the schedule until upTo.
-type coverage struct{ from, upTo time.Time }
+type coverage struct {
+	from, upTo time.Time
+	checksum   uint64 // of the run's message
+}
+
+func (r *repeat) checksum() uint64 {
+	m := &r.message
+	return xxhash.Sum64(fmt.Appendf(nil, "%d %d %q %s", m.QueueID, m.Flag, m.Properties, m.Body))
+}
 
 func (r *repeat) key() string {
 	return "workqueue.Repeat " + r.queue.topic + " " + jobid.Label(r.queue.group, r.name)
 }
 
-func (r *repeat) save(b *rocketstore.Batch, c coverage) {
-	const upToRounded = time.Millisecond - 1 // or the same time could come again
-	b.SetValue(r.key(), fmt.Appendf(nil, "%d %d", c.from.UnixMilli(), c.upTo.Add(upToRounded).UnixMilli()))
+func (r *repeat) save(b *rocketstore.Batch, from, upTo time.Time) {
+	upTo = upTo.Add(time.Millisecond - 1) // rounded down, it would let the same time come again
+	b.SetValue(r.key(), fmt.Appendf(nil, "%d %d %d", from.UnixMilli(), upTo.UnixMilli(), r.checksum()))
 }
 
-// load reports false if the store has no value, or one that another program has overwritten.
-func (r *repeat) load(ctx context.Context) (c coverage, known bool, _ error) {
-	value, _, err := r.queue.store.Value(ctx, r.key())
+// load returns nil if the store has no value.
+func (r *repeat) load(ctx context.Context) (*coverage, error) {
+	value, found, err := r.queue.store.Value(ctx, r.key())
+	if !found {
+		return nil, err
+	}
 	var from, upTo int64
-	n, _ := fmt.Sscan(string(value), &from, &upTo)
-	return coverage{time.UnixMilli(from), time.UnixMilli(upTo)}, n == 2, err
+	var checksum uint64
+	if _, err := fmt.Sscan(string(value), &from, &upTo, &checksum); err != nil {
+		return nil, fmt.Errorf("the value %q does not have three numbers; delete it: %w", r.key(), err)
+	}
+	return &coverage{time.UnixMilli(from), time.UnixMilli(upTo), checksum}, nil
 }

@@ -93,7 +93,7 @@ func TestMissedRunsAreMadeUpOnce(t *testing.T) {
 	}
 }
 
-func TestChangedScheduleOrBodyReplacesTheNextRun(t *testing.T) {
+func TestChangedScheduleOrMessageReplacesTheNextRun(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.start()
 		afterTwoHours := scheduleFunc(func(t time.Time) time.Time { return t.Add(2 * time.Hour) })
@@ -104,6 +104,10 @@ func TestChangedScheduleOrBodyReplacesTheNextRun(t *testing.T) {
 		}
 		r.ok(r.queue.Repeat(r.ctx, "report", afterTwoHours, bodyOf("run")))
 		require.Equal(r, "run", string(r.requireNextRun(2).Message.Body))
+		tagged := bodyOf("run")
+		r.ok(tagged.SetTag("new"))
+		r.ok(r.queue.Repeat(r.ctx, "report", afterTwoHours, tagged))
+		require.Equal(r, "new", r.requireNextRun(2).Message.Tag())
 		r.repeatHourly()
 		r.requireNextRun(1)
 	})
@@ -114,6 +118,11 @@ func TestScheduleMayEndButMustAdvance(t *testing.T) {
 		r.start()
 		require.ErrorContains(r, r.queue.Repeat(r.ctx, "report", workqueue.Every(0), bodyOf("")), "want a later time")
 		require.ErrorContains(r, r.queue.Repeat(r.ctx, "", workqueue.Every(time.Hour), bodyOf("")), "needs a name")
+		never := scheduleFunc(func(time.Time) time.Time { return time.Time{} })
+		require.ErrorContains(r, r.queue.Repeat(r.ctx, "report", never, bodyOf("")), "no time after")
+		reminder := r.putJob("reminder", workqueue.PutOptions{Name: "report", At: r.in(time.Minute)})
+		require.ErrorIs(r, r.queue.Repeat(r.ctx, "report", workqueue.Every(time.Hour), bodyOf("")), rocketstore.ErrDuplicate)
+		r.ok(r.queue.Cancel(r.ctx, reminder))
 		only := r.in(time.Hour)
 		once := scheduleFunc(func(t time.Time) time.Time {
 			if t.Before(only) {

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
+	"github.com/rocketstore/rocketstore/internal/service/jobs/listing"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/jobid"
@@ -306,7 +307,7 @@ func (g *Group) expire(ctx context.Context, now int64) error {
 			g.Prolong(j, now+j.Taker.Invisible)
 		case j.Condition == board.Replaced:
 			g.Finish(j)
-		case g.NeedsCopy(j) || g.Exhausted(j):
+		case g.NeedsCopy(j) && !g.awaitsLetter(j) || g.Exhausted(j):
 			e.moveDue(j, now)
 		default:
 			g.Wait(j)
@@ -320,6 +321,19 @@ func (g *Group) expire(ctx context.Context, now int64) error {
 		}
 	}
 	return err
+}
+
+// awaitsLetter reports whether a job of a closed work queue has used its attempts. It waits in place, and becomes a dead letter when
+// the queue opens. As a retry copy, it would wait for a receiver.
+func (g *Group) awaitsLetter(j *board.Job) bool {
+	if g.queue != nil || !j.IsReadable() || g.Tables.ExpiryOf(g.Key) == listing.NoWorkQueue {
+		return false
+	}
+	if j.Queue.From != pops.FromTopic && g.readJob(j, new(Stored)) != nil { // only a copy's record has the earlier attempts
+		return false
+	}
+	most, err := g.Tables.ChooseAttempts(listing.Wish{Key: g.Key})
+	return err == nil && j.Attempt() >= most
 }
 
 // moveDue moves a job whose time is over, or keeps it.

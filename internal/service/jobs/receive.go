@@ -38,7 +38,7 @@ type Request struct {
 	MaxBytes int
 	// NoWait returns no jobs if there are none now.
 	NoWait bool
-	// Thorough looks at all queues, however many they are. It also waits while retention keeps messages back.
+	// Thorough looks at all queues, however many they are. It also waits for due retries, and while retention keeps messages back.
 	Thorough bool
 	// Holder, if set, has the invisible time renewed until it ends, for up to three hours.
 	Holder context.Context
@@ -84,7 +84,7 @@ const (
 
 // Receive waits for at least one job. The result uses the memory of room, which may be nil.
 func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]Delivery, error) {
-	for foundNothing := false; ; {
+	for foundNothing, awaitedCopies := false, false; ; {
 		g, err := q.Current(ctx)
 		if err != nil {
 			return nil, err
@@ -117,6 +117,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 			g.forgetDeletedLimit()
 		}
 		err = r.search(ctx, q)
+		r.copies = g.copiedTo
 		g.keepActive()
 		g.reading.RLock()
 		g.mu.Unlock()
@@ -147,6 +148,9 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 			time.Sleep(time.Millisecond)
 		case !thorough:
 			foundNothing = true
+		case req.Thorough && !awaitedCopies && r.copies > g.Store.Reader().Dispatched():
+			awaitedCopies = true
+			_ = g.Store.WaitReadable(ctx) // if dispatch is stalled, the retries come later
 		case len(failed) == 0:
 			return nil, nil
 		}
@@ -198,6 +202,7 @@ type round struct {
 	again           bool  // the next round may find something without a wait
 	failure         error // of a queue that cannot be read now
 	follows         int64 // physical offset after the ends of the earlier jobs of its keys
+	copies          int64 // physical offset after the group's last retry copies, or 0
 	announced       int64 // physical offset after the records that count its attempts
 	unacked         error // why the log lacks the end of an earlier job of their keys, or a durable request
 }

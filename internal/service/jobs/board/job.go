@@ -158,8 +158,8 @@ func (j *Job) IsUnread() bool {
 // ComesAlone reports whether a process has died during the job's last attempt.
 func (j *Job) ComesAlone() bool { return j.Logged == Counted && j.Issued == 0 }
 
-// isReadable reports whether the job's record is not known to be gone.
-func (j *Job) isReadable() bool { return j.Condition <= Oversized }
+// IsReadable reports whether the job's record is not known to be gone.
+func (j *Job) IsReadable() bool { return j.Condition <= Oversized }
 
 // HasTime reports whether the job's deadline is still to come.
 func (j *Job) HasTime(now int64) bool { return Timed.Has(j.State) && j.EndsAfter(now) }

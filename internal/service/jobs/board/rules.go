@@ -40,7 +40,7 @@ func (b *Board) StaysInPlace(j *Job) bool {
 // NeedsCopy reports whether a job whose time is over moves to the retry topic, or ends. Otherwise it comes again from its record.
 func (b *Board) NeedsCopy(j *Job) bool {
 	switch {
-	case !j.isReadable():
+	case !j.IsReadable():
 		return true
 	case b.StaysInPlace(j), b.SparesCopies, j.Condition == following:
 		return false
@@ -121,7 +121,7 @@ func (b *Board) Follow(j *Job, a AttemptRecord) {
 
 // Keep handles a due job that could not be moved.
 func (b *Board) Keep(j *Job, now int64) {
-	if !b.IsOpen() || !j.isReadable() || b.NeedsDeadLetter(j) {
+	if !b.IsOpen() || !j.IsReadable() || b.NeedsDeadLetter(j) {
 		b.Schedule(j, Due, now+retryPause)
 	} else {
 		b.Wait(j)
@@ -190,7 +190,8 @@ func (b *Board) Open(o Order, maxAttempts func() int) (behindKeys int) {
 		}
 		hasFailedToMove := j.State == Due // an open group can hand it out in place
 		mustMove := j.State == Waiting && j.HasPoint() && b.NeedsCopy(j)
-		if hasFailedToMove || mustMove {
+		mustDie := j.State == Waiting && b.NeedsDeadLetter(j)
+		if hasFailedToMove || mustMove || mustDie {
 			b.Schedule(j, Due, 0)
 		}
 	}
