@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"sync"
 	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
@@ -48,11 +47,7 @@ func (q *Queue) Repeat(ctx context.Context, name string, schedule interface{ Nex
 // StopRepeating ends the schedule of a name, also one from an earlier start. It cancels the next run, but lets a running one
 // go on. A name without a schedule gives [rocketstore.ErrNotFound]. In a broker group, call it on each member.
 func (q *Queue) StopRepeating(ctx context.Context, name string) error {
-	q.repeats.mu.Lock()
-	defer q.repeats.mu.Unlock()
-	q.repeats.stop(name)
-	r := &repeat{queue: q, name: name}
-	if err := r.erase(ctx); err != nil {
+	if err := q.repeats.end(ctx, &repeat{queue: q, name: name}); err != nil {
 		return fmt.Errorf("stop repeating job %.100q: %w", name, err)
 	}
 	return nil
@@ -88,7 +83,9 @@ type repeat struct {
 func (all *repeats) start(ctx context.Context, r *repeat) error {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	all.stop(r.name)
+	if err := all.stop(ctx, r.name); err != nil {
+		return err
+	}
 	core := r.queue.core
 	run, err := r.plan(ctx, false)
 	isFollower := !core.Leads() && ctx.Err() == nil && core.Context().Err() == nil
@@ -105,13 +102,27 @@ func (all *repeats) start(ctx context.Context, r *repeat) error {
 	return nil
 }
 
-// stop ends the goroutine of a name, if there is one. The caller holds mu.
-func (all *repeats) stop(name string) {
+// end undoes start.
+func (all *repeats) end(ctx context.Context, r *repeat) error {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if err := all.stop(ctx, r.name); err != nil {
+		return err
+	}
+	return r.erase(ctx)
+}
+
+// stop ends the goroutine of a name, unless ctx has ended. The caller holds mu.
+func (all *repeats) stop(ctx context.Context, name string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	if r := all.byName[name]; r != nil {
 		r.cancel()
 		<-r.done
 		delete(all.byName, name)
 	}
+	return nil
 }
 
 // keepPlanning plans a run whenever the last one has ended. run and err are the result of the first plan.
@@ -225,12 +236,12 @@ func (r *repeat) erase(ctx context.Context) error {
 // coverage is the value of a repeating job. Its last run is the first after from, and stands for all times of the schedule until upTo.
 type coverage struct {
 	from, upTo time.Time
-	checksum   uint64 // of the run's message
+	checksum   uint32 // of the run's message
 }
 
-func (r *repeat) checksum() uint64 {
+func (r *repeat) checksum() uint32 {
 	m := &r.message
-	return xxhash.Sum64(fmt.Appendf(nil, "%d %d %q %s", m.QueueID, m.Flag, m.Properties, m.Body))
+	return crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %d %q %s", m.QueueID, m.Flag, m.Properties, m.Body))
 }
 
 func (r *repeat) key() string {
@@ -249,7 +260,7 @@ func (r *repeat) load(ctx context.Context) (*coverage, error) {
 		return nil, err
 	}
 	var from, upTo int64
-	var checksum uint64
+	var checksum uint32
 	if _, err := fmt.Sscan(string(value), &from, &upTo, &checksum); err != nil {
 		return nil, fmt.Errorf("the value %q does not have three numbers; delete it: %w", r.key(), err)
 	}

@@ -395,7 +395,8 @@ func (r *round) announce(ctx context.Context) {
 			e.countAttempt(j)
 		}
 	}
-	switch err := e.Commit(ctx); {
+	err := e.Commit(ctx)
+	switch {
 	case r.Durable:
 		r.unacked = err
 	case cmp.Or(ctx.Err(), g.term.Err()) == nil:

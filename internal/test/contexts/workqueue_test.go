@@ -44,6 +44,46 @@ var jobRows = []row{
 		q := s.openJobs()
 		return yields(func(ctx context.Context) iter.Seq2[workqueue.Info, error] { return q.List(ctx, workqueue.Unread) })
 	})},
+	{"workqueue.Queue.ListAfter", refuses, inShop(func(s *shop) trial {
+		q := s.openJobs()
+		return yields(func(ctx context.Context) iter.Seq2[workqueue.Info, error] {
+			return q.ListAfter(ctx, workqueue.Unread, workqueue.ID{})
+		})
+	})},
+	{"workqueue.Queue.Lease", refuses, inShop(func(s *shop) trial {
+		q := s.openJobs()
+		return does(func(ctx context.Context) error { return errOf(q.Lease(ctx, 1, nil)) }, func() bool { return s.status().InFlight > 0 })
+	})},
+	{"workqueue.Queue.Ack", records, inShop(func(s *shop) trial {
+		q, job := s.takeJob()
+		return does(func(ctx context.Context) error { return q.Ack(ctx, job.Receipt) }, s.jobsAfterRestart(time.Minute, "b c"))
+	})},
+	{"workqueue.Queue.Put", records, inShop(putsJob(nil), syncEachPut)},
+	{"workqueue.Queue.Put with a name", records, inShop(putsJob(&workqueue.PutOptions{Name: "n"}), syncEachPut)},
+	{"workqueue.Queue.Get", refuses, inShop(func(s *shop) trial {
+		q := s.openJobs()
+		return asks(func(ctx context.Context) (workqueue.Info, error) { return q.Get(ctx, workqueue.ID{}) })
+	})},
+	{"workqueue.Queue.Find", refuses, inShop(func(s *shop) trial {
+		q := s.repeatJob()
+		return asks(func(ctx context.Context) (workqueue.Info, error) { return q.Find(ctx, "n") })
+	})},
+	{"workqueue.Queue.Wait", refuses, inShop(func(s *shop) trial {
+		q, job := s.takeJob()
+		s.must(job.Ack(s.t.Context()))
+		return asks(func(ctx context.Context) (workqueue.Info, error) { return q.Wait(ctx, job.ID()) })
+	})},
+	{"workqueue.Queue.Repeat", refuses, inShop(func(s *shop) trial {
+		q := s.openJobs()
+		repeat := func(ctx context.Context) error {
+			return q.Repeat(ctx, "n", workqueue.Every(time.Hour), newMessage("T", "d"))
+		}
+		return does(repeat, func() bool { return s.status().Scheduled > 0 })
+	})},
+	{"workqueue.Queue.StopRepeating", refuses, inShop(func(s *shop) trial {
+		q := s.repeatJob()
+		return does(func(ctx context.Context) error { return q.StopRepeating(ctx, "n") }, func() bool { return s.status().Scheduled == 0 })
+	})},
 	{"workqueue.Queue.Cancel", refuses, inShop(func(s *shop) trial {
 		q, job := s.takeJob()
 		return does(func(ctx context.Context) error { return q.Cancel(ctx, job.ID()) }, func() bool { return s.status().InFlight == 0 })
@@ -107,4 +147,26 @@ var jobRows = []row{
 		_, job := s.takeJob()
 		return does(job.Reject, s.has("%DLQ%g", "a"))
 	})},
+}
+
+func putsJob(o *workqueue.PutOptions) func(*shop) trial {
+	return func(s *shop) trial {
+		q := s.openJobs()
+		put := func(ctx context.Context) error { return errOf(q.Put(ctx, newMessage("T", "d"), o)) }
+		return does(put, func() bool { return s.status().Unread == 4 })
+	}
+}
+
+func asks(ask func(context.Context) (workqueue.Info, error)) trial {
+	return reads(func(ctx context.Context) (bool, error) {
+		info, err := ask(ctx)
+		return info.Message != nil, err
+	})
+}
+
+// repeatJob returns a queue with the repeating job n.
+func (s *shop) repeatJob() *workqueue.Queue {
+	q := s.openJobs()
+	s.must(q.Repeat(s.t.Context(), "n", workqueue.Every(time.Hour), newMessage("T", "d")))
+	return q
 }
