@@ -64,7 +64,7 @@ type Group struct {
 }
 
 func (s *Service) newGroup(k pops.Key) *Group {
-	g := &Group{Key: k, shared: s.shared, ByKey: map[pops.QueueKey]*board.Queue{}, announcedAt: -1, readAt: s.Store.Now()}
+	g := &Group{Key: k, shared: s.shared, ByKey: map[pops.QueueKey]*board.Queue{}, announcedAt: -1, known: -1, readAt: s.Store.Now()}
 	g.OnChange, g.OnWork = g.markChanged, func() { g.queue.wake() }
 	g.QueueAt(pops.QueueKey{From: pops.FromRetry})
 	g.QueueAt(pops.QueueKey{From: pops.FromRetryV2})

@@ -45,7 +45,7 @@ type labelIndex struct {
 type bookmarks map[*board.Queue]int64
 
 // visitNew visits the unfinished records of a queue after its bookmark.
-func (b bookmarks) visitNew(src source, gq *board.Queue, visit func(board.Position, *commitlog.Record)) error {
+func (b bookmarks) visitNew(src state.Source, gq *board.Queue, visit func(board.Position, *commitlog.Record)) error {
 	first, end := src.Bounds(gq.Topic, gq.ID)
 	from := max(first, b[gq])
 	read := func(at int64) error {
@@ -141,7 +141,7 @@ func (g *Group) indexCopies() error {
 	if g.ofCopies == nil {
 		g.ofCopies = &copyIndex{bookmarks: bookmarks{}, places: map[jobid.ID][]board.Position{}}
 	}
-	x, src := g.ofCopies, g.Source()
+	x, src := g.ofCopies, new(g.Source())
 	defer src.Release()
 	add := func(at board.Position, r *commitlog.Record) {
 		for id := range backlog.OriginalOf(r).IDs {
@@ -162,13 +162,11 @@ func (g *Group) indexCopies() error {
 
 // labels returns the group's labelIndex with all dispatched records. The caller holds mu.
 func (g *Group) labels() (*labelIndex, error) {
-	for q := range g.Store.Reader().Queues(g.Topic) {
-		g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: q.ID()})
-	}
+	g.addNewQueues()
 	if g.ofLabels == nil {
 		g.ofLabels = &labelIndex{bookmarks{}, map[uint64]board.Position{}, map[int64]board.Position{}}
 	}
-	x, src := g.ofLabels, g.Source()
+	x, src := g.ofLabels, new(g.Source())
 	defer src.Release()
 	add := func(at board.Position, r *commitlog.Record) {
 		if id := jobid.Stated(r); id.IsTimed() && at.From == pops.FromTopic {

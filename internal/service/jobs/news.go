@@ -81,16 +81,21 @@ func (g *Group) lookEverywhere() {
 
 // findUnread finds the new queues and messages of an open group without waiting for the news.
 func (g *Group) findUnread() {
+	g.addNewQueues()
+	for _, gq := range g.Queues {
+		if !gq.Active || !gq.Watched {
+			g.look(gq)
+		}
+	}
+}
+
+// addNewQueues gives the group each queue of its topic.
+func (g *Group) addNewQueues() {
 	rd := g.Store.Reader()
 	if n := rd.QueuesAdded(); n != g.known {
 		g.known = n
 		for q := range rd.Queues(g.Topic) {
 			g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: q.ID()})
-		}
-	}
-	for _, gq := range g.Queues {
-		if !gq.Active || !gq.Watched {
-			g.look(gq)
 		}
 	}
 }
