@@ -270,6 +270,20 @@ func TestNewJobFollowsARunningOne(t *testing.T) {
 	}
 }
 
+func TestFollowerIsStillUnreadAfterARestart(t *testing.T) {
+	inAllOrders(t, func(r *rig) {
+		r.putJob("old", workqueue.PutOptions{Name: "n"})
+		r.expect("old", 1)
+		id := r.putJob("new", workqueue.PutOptions{Name: "n", Replace: true})
+		require.Empty(r, r.receive(1))
+		r.pass(10 * time.Second)
+		r.restart()
+		r.pass(time.Minute)
+		r.requireHolder("n", id, workqueue.Unread)
+		r.expect("new", 1)
+	})
+}
+
 func TestFollowerHoldsBackOnlyItsKey(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.rules.OrderByKey = true

@@ -47,7 +47,7 @@ func (b *Board) NeedsCopy(j *Job) bool {
 	case !b.IsOpen(): // a million messages may wait behind a key
 		return !j.InLine()
 	}
-	return !b.Order.isOwn()
+	return !b.Order.isOwn() && !j.IsBehindKey() // a follower is still unread after a restart
 }
 
 // HasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, only its check point
