@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -153,6 +154,20 @@ func TestDeadLettersGoToAChosenTopic(t *testing.T) {
 			_, err := workqueue.Open(r.store, "Other", group, &workqueue.Options{DeadLetters: bad})
 			require.ErrorContains(r, err, want)
 		}
+	})
+}
+
+func TestRocketMQFindsTheChosenTopicOfADeadLetterAfterAKill(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.DeadLetters = "Failed"
+		r.start("a")
+		r.ok(r.expect("a", 1).Reject(r.ctx))
+		r.kill()
+		var topics config.Topics
+		_, err := config.Load(r.options.FS, &topics)
+		r.ok(err)
+		_, listed := topics.Table.Get("Failed")
+		require.True(r, listed)
 	})
 }
 

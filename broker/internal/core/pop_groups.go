@@ -136,6 +136,7 @@ func (c *state) listJobs(l listing.Listing, first bool) (err error) {
 	add(l.Topic, min(l.Queues, meta.MaxQueues), l.Open && l.Queues > 0)
 	add(jobs.RetryTopic(l.Topic, l.Name), 1, l.Retries || l.Dead)
 	add(l.DeadLetters(), 1, l.Dead)
+	add(l.Letters, 1, l.Letters != "")
 	made, failure := c.topics.CreateAll(missing)
 	if made {
 		c.log.Info("topics of a work queue created", "topic", l.Topic, "group", l.Name, "topics", len(missing))

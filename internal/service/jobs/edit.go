@@ -239,7 +239,7 @@ func (e *Edit) Commit(ctx context.Context) error {
 
 // list saves the listing that the edit's records need. It releases Group.mu meanwhile.
 func (e *Edit) list() {
-	if e.records || e.Retries || e.dead {
+	if e.records || e.Retries || e.dead || e.tally.dead > 0 {
 		l := e.Group.listing()
 		l.Retries, l.Dead, l.Urgent = l.Retries || e.Retries, l.Dead || e.dead, true
 		e.Group.list(l)

@@ -27,6 +27,9 @@ type listed struct {
 func (g *Group) listing() listing.Listing {
 	l := g.Tables.Of(g.Key, g.Order.IsByQueue())
 	l.Open, l.Urgent = g.queue != nil, g.listed.Urgent || g.HasJobs()
+	if l.Open {
+		l.Letters = g.queue.config.DeadLetters
+	}
 	return l
 }
 

@@ -472,7 +472,8 @@ func (s *Service) recall(q *Queue, g *Group) error {
 }
 
 func (q *Queue) wish() listing.Wish {
-	return listing.Wish{Key: q.key, Order: q.config.Order, Attempts: q.config.Attempts, ByPriority: q.config.ByPriority, MayExpire: q.config.MayExpire}
+	c := &q.config
+	return listing.Wish{Key: q.key, Order: c.Order, Attempts: c.Attempts, ByPriority: c.ByPriority, MayExpire: c.MayExpire, Letters: c.DeadLetters}
 }
 
 // openQueues returns the open queues, in no order.

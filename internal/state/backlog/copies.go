@@ -179,6 +179,10 @@ func (v *View) DeadLettersOf(ctx context.Context, k pops.Key, id jobid.ID) ([]Co
 	return slices.DeleteFunc(found, func(c Copy) bool { return v.Jobs.Letters(k).EndOfLetter(c.At) != 0 }), err
 }
 
+// LettersAttribute and a topic name the attribute of a group that holds the topic which the user has chosen for those dead letters.
+// Only the tools read it.
+const LettersAttribute = "rocketstore.letters."
+
 // LettersIn returns the dead letters of one job that its group has sent to a topic of the user's choice.
 func (v *View) LettersIn(ctx context.Context, topic string, k pops.Key, id jobid.ID) ([]Copy, error) {
 	q := windowKey{names.Queue{Topic: topic}, k.Name}

@@ -47,6 +47,7 @@ func (ts *Tables) missingTopics(e *entries, l Listing) iter.Seq2[string, int32] 
 		}
 		mayHaveRetries := l.Queues > 0 || l.Retries
 		_ = offer(l.DeadLetters(), 1, l.Dead) &&
+			offer(l.Letters, 1, l.Letters != "") &&
 			offer(l.TopicOf(pops.FromRetry), 1, ts.HasRetryTopic(l.Key) && mayHaveRetries) &&
 			offer(l.Topic, l.Queues, l.Queues > 0)
 	}
@@ -118,6 +119,7 @@ func (ts *Tables) Enter(wanted ...Listing) error {
 		asked := value.(*Listing)
 		l := ts.Of(asked.Key, asked.Ordered) // the topic may have been deleted since
 		l.Dead = l.Dead || asked.Dead        // the first letter may not be in its queue yet
+		l.Letters = asked.Letters
 		wanted = append(wanted, l)
 	}
 	known, _ := ts.entries.Get() // it cannot fail

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -59,7 +60,8 @@ type Wish struct {
 	Attempts int
 	// ByPriority refuses a group that has an order.
 	ByPriority bool
-	MayExpire  bool // unlike the others, each opening sets it anew
+	MayExpire  bool   // unlike the others, each opening sets it anew
+	Letters    string // likewise; see backlog.LettersAttribute
 }
 
 // Expiry says whether retention may take a group's jobs.
@@ -191,6 +193,7 @@ func (ts *Tables) Remember(w Wish, got board.Order) (saveNow bool) {
 		expiry = MayExpire
 	}
 	note(expiryOf(w.Key), string(expiry))
+	note(habit{w.Name, backlog.LettersAttribute + w.Topic}, w.Letters)
 	_, _ = ts.listedGroups.Get() // it sets large; ChooseOrder reports a failure
 	return changed && !ts.large.Load()
 }

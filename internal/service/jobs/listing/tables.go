@@ -31,6 +31,8 @@ type Listing struct {
 	Queues int32
 	// Retries and Dead report that the group has such copies, or is about to store one.
 	Retries, Dead bool
+	// Letters is the topic that the open group has chosen for its dead letters, or "".
+	Letters string
 	// Urgent reports that the group has had jobs to record. Until then, the save may follow a moment later.
 	Urgent bool
 }
