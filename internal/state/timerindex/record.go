@@ -2,10 +2,14 @@ package timerindex
 
 import (
 	"bytes"
+	"math"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -139,6 +143,24 @@ func Parse(r *commitlog.Record) (t Timer, ok bool) {
 		}
 	}
 	return t, t.Out >= 0 && t.Out < MaxDue
+}
+
+// roomToDeliver is how many bytes a timer leaves free for a seal, and for the properties that RocketMQ adds when it rolls or delivers it.
+const roomToDeliver = 128
+
+// PinJobID makes a timer state the id of its job, before it gets another queue offset in a log with segments of some size. A timer without
+// room for that stays as it is, and so its job gets a new id.
+func PinJobID(r *commitlog.Record, segmentSize int64) {
+	t, ok := Parse(r)
+	if !ok || t.Recall || t.IsRevive() || message.Lookup(r.Properties, reserved.JobID) != nil {
+		return
+	}
+	item := append(jobid.OfTimer(r, t.QueueID).AppendTo([]byte(reserved.JobID+"\x01")), 2)
+	room := min(math.MaxInt16-int64(len(r.Properties)), segmentSize-commitlog.BlankSize-int64(r.Size))
+	if int64(len(item))+roomToDeliver <= room {
+		r.Properties = slices.Concat(item, r.Properties) // the CRC property must stay the last
+		r.Size = int32(r.EncodedSize())
+	}
 }
 
 // CutProperty splits the first property off a stored list.

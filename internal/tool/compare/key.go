@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -31,7 +32,7 @@ func keyOf(r *commitlog.Record) key {
 	body := read.SentBody(r)
 	var properties uint64 // a sum, so that their order does not count
 	for name, value := range message.Properties(r.Properties).All() {
-		if name != message.PropertyCRC32 { // it covers the physical offset
+		if name != message.PropertyCRC32 && name != reserved.JobID { // they follow from offsets
 			properties += combine(xxhash.Sum64String(name), xxhash.Sum64String(value))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -163,6 +164,9 @@ func (c *conversion) addKept(ctx context.Context, log *logWriter, add func(*mess
 		waits := string(r.Topic) == names.TimerTopic && index.Waits(r.QueueOffset)
 		if !waits && !open[r.PhysicalOffset] {
 			return nil
+		}
+		if waits {
+			timerindex.PinJobID(&r.Record, log.segmentSize)
 		}
 		m := copyOf(&r.Record)
 		if names.OfGroup(r.Topic) { // the letter keeps its age and its rank

@@ -360,7 +360,7 @@ func TestWhatWaitsInKeptFilesArrivesOnceAcrossGapsOfBillions(t *testing.T) {
 				k.put("Timed", "new", k.timed(2*day))
 				k.put("Delayed", "third", delayed(2))
 				k.put("Paid", "open-too", prepared)
-				require.Equal(t, int64(5e9), k.sent["third"].QueueOffset)
+				require.Equal(t, int64(5e9), k.sent["open-too"].QueueOffset)
 				k.end("ended-later", true)
 				k.end("rolled-back", false)
 				require.NoError(t, errors.Join(k.commitOnce("new"), k.CancelTimer(ctx, k.sent["cancelled"].PhysicalOffset), k.DeleteTopic(ctx, "Gone")))
@@ -725,5 +725,34 @@ func TestTheResultStillForbidsKeptFiles(t *testing.T) {
 		k.open()
 		k.close()
 		require.True(t, open(t, k.convert().dir).Marker().NoKeptFiles)
+	})
+}
+
+func TestATimedJobThatWasKeptAloneKeepsItsIDAndName(t *testing.T) {
+	withKeeper(t, rocketstore.Options{RecordCRC: true}, func(t *testing.T, k *keeper) {
+		q := k.queue("workers", workqueue.Options{})
+		put := func(name string, after time.Duration) workqueue.ID {
+			id, err := q.Put(t.Context(), &message.Message{Body: []byte(name)}, &workqueue.PutOptions{Name: name, At: time.UnixMilli(k.opts.Now()).Add(after)})
+			require.NoError(t, err)
+			return id
+		}
+		ids := map[string]workqueue.ID{"running": put("running", time.Second), "scheduled": put("scheduled", day)}
+		k.wait(time.Minute)
+		k.receive(q, "running")
+		require.NoError(t, k.take(q, "finished").Ack(t.Context()))
+		k.wait(2 * time.Hour)
+		k.pass()
+		k.close()
+		requireIDs := func(k *keeper) {
+			q := k.queue("workers", workqueue.Options{})
+			for name, id := range ids {
+				job, err := q.Get(t.Context(), id)
+				require.NoError(t, err)
+				require.Equal(t, []any{id, name}, []any{job.ID, job.Name})
+				require.NotEqual(t, workqueue.Finished, job.State)
+			}
+			require.NoError(t, q.Close(t.Context()))
+		}
+		k.both(requireIDs, requireIDs)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -96,8 +97,11 @@ func parkedCopy(gq *pops.GroupQueue, j *pops.Job, r *commitlog.Record) (_ *messa
 	m.Topic, m.QueueID = gq.TopicOf(pops.FromRetry), pops.ParkingQueue
 	var more []string
 	if gq.From == pops.FromTopic {
-		m.ReconsumeTimes, m.Properties = 0, reserved.ForRetry(m.Properties).Delete(reserved.Original)
+		m.ReconsumeTimes, m.Properties = 0, reserved.ForRetry(m.Properties).Delete(reserved.Original).Delete(reserved.JobID)
 		more = append(more, reserved.Original, backlog.Original{QueueID: gq.ID, Offset: j.Offset, StoreTime: r.StoreTimestamp}.String())
+		if id := jobid.Stated(r); id.IsTimed() {
+			more = append(more, reserved.JobOriginal, id.String())
+		}
 	}
 	if m.Property(reserved.Owner) == "" {
 		more = append(more, reserved.Owner, gq.Name+" "+strconv.Itoa(int(gq.ID)))

@@ -118,6 +118,24 @@ func resendToWorker(t *testing.T, o *workqueue.Options) {
 	require.EqualValues(t, 1, q.Max, "other groups get nothing")
 }
 
+func TestAResentJobHasANewIDAndNoName(t *testing.T) {
+	s, dir, _ := newStore(t)
+	ctx := t.Context()
+	q, err := workqueue.Open(s, "T", "g", nil)
+	require.NoError(t, err)
+	_, err = q.Put(ctx, &message.Message{Properties: message.PropertyTimerDelayMillis + "\x011"}, &workqueue.PutOptions{Name: "n"})
+	require.NoError(t, err)
+	jobs, err := q.Receive(ctx, 1)
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(jobs[0].Reject(ctx), q.Close(ctx), s.Checkpoint(ctx)))
+	totals, err := run(t, dir, resend.Request{DeadOf: []string{"g"}}, &resend.Cursor{}, func(_ context.Context, m *message.Message) error {
+		require.NotRegexp(t, "_SYS_JOB_|_SYS_ORIGINAL", m.Properties)
+		return nil
+	})
+	require.NoError(t, err)
+	require.EqualValues(t, 1, totals.Sent)
+}
+
 func TestAResumedRunSendsEachMessageOnceAndNotItsOwnOutput(t *testing.T) {
 	s, dir, put := newStore(t)
 	var want, got []string

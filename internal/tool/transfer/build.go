@@ -16,8 +16,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -74,6 +76,10 @@ func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, rec
 	for r, err := range records.messages() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return b.Result, err
+		}
+		if records.byTime { // two stores may have given out the same id
+			r.dropProperty(reserved.JobID)
+			r.dropProperty(reserved.JobOriginal)
 		}
 		switch err := b.add(ctx, r); {
 		case errors.Is(err, ErrOtherInput): // about an earlier record
@@ -167,7 +173,10 @@ func (b *builder) add(ctx context.Context, r *Record) error {
 		b.Marks++
 		return nil
 	case waits:
-		r.dropOrigin()
+		r.dropProperty(timerindex.PropertyOrigin) // it holds a physical offset of the old store
+		if b.state.present() {
+			timerindex.PinJobID(&r.Record, b.segmentSize)
+		}
 	case topic == names.TimerTopic:
 		b.Finished++
 		return nil

@@ -120,7 +120,9 @@ func (b *builder) continueQueues(ctx context.Context, next derive.NextOffsets) e
 	if err := b.store.Sync(); err != nil {
 		return err
 	}
-	return (*assembly.Store)(b.store).ContinueQueues(ctx, next, derive.ReadOffsets(&b.state.offsets))
+	readTo := derive.ReadOffsets(&b.state.offsets)
+	readTo.Raise(names.TimerTopic, 0, b.first[timerQueue()]) // RocketMQ must not use the offsets of old ids either
+	return (*assembly.Store)(b.store).ContinueQueues(ctx, next, readTo)
 }
 
 // laterEnds returns the ends of the queues whose last messages are expired, removed or lost.
@@ -132,7 +134,8 @@ func (b *builder) laterEnds(removedTo map[names.Queue]int64) derive.NextOffsets 
 		}
 	}
 	for key, first := range b.first {
-		if b.queues[key] == nil && !names.OfStore(key.Topic) {
+		isReferredTo := key == timerQueue() || !names.OfStore(key.Topic)
+		if b.queues[key] == nil && isReferredTo {
 			next.Raise(key.Topic, key.ID, first)
 		}
 	}

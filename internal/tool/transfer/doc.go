@@ -18,5 +18,8 @@
 //   - The import refuses each edit that would change a queue offset to which the state refers. A group would otherwise skip or
 //     repeat messages. Without state, such a message just gets the next offset of its queue.
 //
+// Timers get new queue offsets, but the id of a timed job holds its old one. So the new timer queue begins after all that the input
+// refers to, and with state each waiting timer gets its id as a property.
+//
 // [CopyTransactions] needs no export. It turns the open transactions of a 3.1 store into half messages of a newer one.
 package transfer

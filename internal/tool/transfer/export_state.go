@@ -219,7 +219,7 @@ func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
 		}
 	}
 	for _, l := range append(lines, StateLine{State: stateEnd}) {
-		if renumbers(l.Topic) {
+		if !l.outlastsImport() {
 			continue
 		}
 		if err := s.w.State(l); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/property"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/internal/tool/resend"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
@@ -86,7 +87,7 @@ func MessageOf(r *Record) (m *message.Message, queue int32, why string) {
 	case r.stillPacked:
 		return m, queue, ofBatch
 	}
-	m.Properties = resend.WithoutWaits(m.Properties)
+	m.Properties = resend.WithoutWaits(m.Properties).Delete(reserved.Original)          // the brokers give that place to another job
 	set := func(name, value string) { m.Properties, _ = m.Properties.Set(name, value) } // these values hold no separators
 	if m.Property(message.PropertyUniqueKey) == "" && !r.Archived() {
 		set(message.PropertyUniqueKey, r.ID())

@@ -90,3 +90,9 @@ func TestNothingArrivesEarlyAtABrokerWithoutTimers(t *testing.T) {
 		}
 	}
 }
+
+func TestBrokersGetNoIDOrNameOfAJob(t *testing.T) {
+	r := &Record{Record: *sample(0)}
+	r.Properties = []byte("_SYS_JOB_ID\x010:-2\x02_SYS_JOB_NAME\x01g n\x02_SYS_JOB_ORIGINAL\x010:-3\x02_SYS_ORIGINAL\x010 1 2\x02")
+	require.NotContains(t, prepared(t, r)[0].msg.Properties, "_SYS_")
+}

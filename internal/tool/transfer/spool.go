@@ -36,7 +36,7 @@ type Spool struct {
 	file   *os.File
 	runs   []run
 	byTime bool                  // the records come from several stores, so their physical offsets are not comparable
-	first  map[names.Queue]int64 // the lowest queue offset in each queue, ignoring moved records
+	first  map[names.Queue]int64 // the lowest queue offset in each queue, ignoring moved records; for timers, see trackTimedID
 
 	archived  map[names.Queue][]run // of records without a physical offset; their queue offsets ascend
 	compacted map[string]bool       // the topics that the input marks as compacted
@@ -178,6 +178,7 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 // trackFirst records where the queues of a record begin.
 func (s *Spool) trackFirst(r *Record) {
 	s.lowerFirst(r)
+	s.trackTimedID(r)
 	if !r.Archived() {
 		derive.LightClaims(&r.Record, func(queue []byte, offset int64) { s.lowerFirst(new(claimOf(r, queue, offset))) })
 	}

@@ -42,6 +42,12 @@ type StateLine struct {
 	NoKeptFiles    bool `json:"noKeptFiles,omitempty"`    // likewise
 }
 
+// outlastsImport reports whether the line means anything in the new store. New timers follow the old end of their queue.
+func (l *StateLine) outlastsImport() bool {
+	endsTimers := l.State == stateQueue && l.Topic == names.TimerTopic
+	return endsTimers || !renumbers(l.Topic)
+}
+
 // The values of StateLine.State.
 const (
 	stateBegin  = "begin"
@@ -136,7 +142,7 @@ func (s *sourceState) addOffset(l *StateLine) error {
 	switch {
 	case l.QueueID == nil || l.Offset == nil:
 		return errors.New(`the line needs "queueId" and "offset"`)
-	case renumbers(l.Topic):
+	case !l.outlastsImport():
 		return fmt.Errorf("import gives the records of %s new offsets: remove the line", l.Topic)
 	case l.State == stateOffset: // RocketMQ stores any name and number
 		s.offsets.Set(l.Topic, l.Group, *l.QueueID, *l.Offset)
@@ -182,6 +188,9 @@ func (s *Spool) HasState() bool { return s.state.present() }
 
 // adoptState checks the state, and applies its policies.
 func (s *Spool) adoptState() error {
+	if end := s.state.ends[timerQueue()]; end > s.first[timerQueue()] {
+		s.first[timerQueue()] = end
+	}
 	for name, t := range s.state.topics().Table.All() {
 		if compactlog.IsCompacted(t) {
 			s.compacted[name] = true

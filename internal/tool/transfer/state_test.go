@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
@@ -202,6 +203,69 @@ func TestTheStateKeepsPoliciesOffsetsIDsAndTheEndsOfQueues(t *testing.T) {
 		put(t, s, "Unread", "c")
 		require.Equal(t, []string{"3=d"}, served(t, s, "Read"))
 		require.Equal(t, []string{"2=c"}, served(t, s, "Unread"))
+	})
+}
+
+// timerOf returns a waiting timer for T/0, with more properties.
+func timerOf(n int64, more string) *commitlog.Record {
+	r := sample(n)
+	r.Topic, r.Properties = []byte(names.TimerTopic), []byte("REAL_TOPIC\x01T\x02REAL_QID\x010\x02TIMER_OUT_MS\x019000000000000\x02"+more)
+	return r
+}
+
+func TestANewTimedJobGetsNoIDOfTheInput(t *testing.T) {
+	with := func(properties string) string {
+		r := sample(0)
+		r.Properties = []byte(properties)
+		return lineOf(t, r)
+	}
+	for name, lines := range map[string][]string{
+		"finished timer": {with(""), edit(lineOf(t, timerOf(40, "")), `"timer":"finished"`)},
+		"arrived job":    {with("_SYS_JOB_ID\x010:-42")},
+		"copy":           {with("_SYS_JOB_ORIGINAL\x010:-42\x02_SYS_JOB_ID\x010:-9223372036854775808")},
+		"expired timers": withState(1, with(""), `{"state":"queue","topic":"rmq_sys_wheel_timer","queueId":0,"offset":41}`),
+	} {
+		to := imported(t, lines)
+		require.DirExists(t, filepath.Join(to, layout.Queues, names.TimerTopic, "0"), "%s: RocketMQ reads the end only from the files", name)
+		using(t, to, func(s *rocketstore.Store) {
+			m := &message.Message{Topic: "T"}
+			m.SetDeliverAt(time.Now().Add(time.Hour))
+			stored, err := s.Put(t.Context(), m)
+			require.NoError(t, err)
+			require.EqualValues(t, -43, stored.QueueOffset, name)
+		})
+	}
+}
+
+func TestATimerWithoutRoomForItsIDGetsANewOne(t *testing.T) {
+	manyProperties, large := timerOf(1, "p\x01"+strings.Repeat("x", 32690)), timerOf(2, "")
+	large.Body = make([]byte, int(small().SegmentSize)-commitlog.BlankSize-large.EncodedSize())
+	large.BodyCRC = message.CRC(large.Body)
+	to := imported(t, withState(0, lineOf(t, timerOf(0, "")), lineOf(t, manyProperties), lineOf(t, large)))
+	using(t, to, func(s *rocketstore.Store) {
+		q, err := workqueue.Open(s, "T", "g", nil)
+		require.NoError(t, err)
+		var ids []string
+		for job, err := range q.List(t.Context(), workqueue.Scheduled) {
+			require.NoError(t, err)
+			ids = append(ids, job.ID.String())
+		}
+		require.Equal(t, []string{"0:-2", "0:-6", "0:-7"}, ids)
+	})
+}
+
+func TestTheJobsOfTwoStoresDoNotShareAnID(t *testing.T) {
+	a, b := sample(0), sample(0)
+	a.Properties, b.Properties = []byte("_SYS_JOB_ID\x010:-2"), []byte("_SYS_JOB_ID\x010:-2\x02KEYS\x01b")
+	to := golden.TempDir(t)
+	_, err := importInto(t, to, []string{lineOf(t, a), lineOf(t, b)})
+	require.NoError(t, err)
+	using(t, to, func(s *rocketstore.Store) {
+		q, err := workqueue.Open(s, "T", "g", nil)
+		require.NoError(t, err)
+		jobs, err := q.Receive(t.Context(), 2)
+		require.NoError(t, err)
+		require.NotEqual(t, jobs[0].ID(), jobs[1].ID())
 	})
 }
 

@@ -5,8 +5,12 @@ import (
 	"context"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // TimerState is the state of a record in the timer topic. It is empty if only the rest of the input can tell.
@@ -32,6 +36,27 @@ func (s *Spool) findFinishedTimers(ctx context.Context) error {
 	return nil
 }
 
+// timerQueue returns the one queue of the timer topic.
+func timerQueue() names.Queue { return names.Queue{Topic: names.TimerTopic} }
+
+// trackTimedID makes the new timer queue begin after the timer to which a record's job refers. The id of a timed job holds that queue
+// offset, so no new job can get an old id.
+func (s *Spool) trackTimedID(r *Record) {
+	pass := func(at int64) {
+		if at >= s.first[timerQueue()] && derive.InRange(at) && derive.InRange(2*at) { // the queue must have room after it
+			s.first[timerQueue()] = at + 1
+		}
+	}
+	if string(r.Topic) == names.TimerTopic {
+		pass(r.QueueOffset)
+	}
+	for _, name := range []string{reserved.JobID, reserved.JobOriginal} {
+		if id := jobid.ParseTimed(string(message.Lookup(r.Properties, name))); id.IsTimed() {
+			pass(jobid.TimedOffset(id.Offset))
+		}
+	}
+}
+
 // WaitingTimer returns the record's timer, if the record is in the timer topic and is known to wait.
 func (r *Record) WaitingTimer() (timerindex.Timer, bool) {
 	if string(r.Topic) != names.TimerTopic || r.timer != TimerWaiting {
@@ -41,11 +66,11 @@ func (r *Record) WaitingTimer() (timerindex.Timer, bool) {
 	return t, ok && !t.Recall
 }
 
-// dropOrigin removes the property that holds a physical offset of the old store. All other bytes stay as they are.
-func (r *Record) dropOrigin() {
+// dropProperty removes a property. All other bytes stay as they are.
+func (r *Record) dropProperty(unwanted string) {
 	for list := r.Properties; len(list) > 0; {
 		name, _, rest := timerindex.CutProperty(list)
-		if string(name) == timerindex.PropertyOrigin {
+		if string(name) == unwanted {
 			r.Properties = slices.Concat(r.Properties[:len(r.Properties)-len(list)], rest)
 			r.Size = int32(r.EncodedSize())
 			return
