@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -49,6 +50,9 @@ func waitsInLine(r *read.LogRecord) string {
 	key := "queue"
 	if name := message.Lookup(r.Properties, message.PropertyOrderKey); name != nil {
 		key = fmt.Sprintf("key %q", name)
+	}
+	if message.Lookup(r.Properties, reserved.JobName) != nil {
+		key += " or of its name"
 	}
 	return "waits for an older job of its " + key + "; `storectl pending` lists the open jobs"
 }

@@ -25,6 +25,7 @@ type history struct {
 	pops      map[position][]consumption.Pop
 	cancelled map[position]map[string]int64 // see consumption.Search.Cancellations
 	blocked   map[string]bool               // by group: the message is unread, and an older job holds its key
+	letters   map[string]int64              // see consumption.Search.ChosenLetters
 	cut       []string                      // see consumption.Search
 }
 
@@ -62,12 +63,13 @@ func (w *tracer) readHistory(ctx context.Context, r *read.LogRecord) error {
 		found, err1 := search.Pops(ctx, records)
 		cancelled, err2 := search.Cancellations(ctx, records)
 		blocked, err3 := w.findBlocked(ctx, v, r)
-		w.history = &history{v.Jobs, map[position][]consumption.Pop{}, map[position]map[string]int64{}, blocked, search.Cut}
+		letters, err4 := search.ChosenLetters(ctx, &r.Record, &w.Groups)
+		w.history = &history{v.Jobs, map[position][]consumption.Pop{}, map[position]map[string]int64{}, blocked, letters, search.Cut}
 		for i := range found {
 			at := positionOf(&places[i])
 			w.history.pops[at], w.history.cancelled[at] = found[i], cancelled[i]
 		}
-		return cmp.Or(err1, err2, err3)
+		return cmp.Or(err1, err2, err3, err4)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -54,7 +55,10 @@ func (w *tracer) isTopicCopyFor(r *read.LogRecord, group string) bool {
 // hasFailed reports whether a retry or a dead letter has taken the place of a record.
 func (w *tracer) hasFailed(r *read.LogRecord, group string) bool {
 	next := w.nextFor(r, group)
-	return next != nil && (isDeadLetter(next) || consumption.CauseOf(&next.Record, group, false) != consumption.SentAgain)
+	if next == nil {
+		return w.history.letters[group] > r.PhysicalOffset
+	}
+	return isDeadLetter(next) || consumption.CauseOf(&next.Record, group, false) != consumption.SentAgain
 }
 
 // beginning returns the record with which the trace of the target r begins. For a dead letter that was sent to its topic again,
@@ -97,6 +101,13 @@ func (w *tracer) followCopies(ctx context.Context, target *read.LogRecord) error
 				w.tellPops(r, group)
 			}
 			delete(dead, group)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(w.history.letters)) {
+		letter, ok, _ := w.dir.RecordAt(w.history.letters[group], finding.Ignore) // a running store may have deleted it
+		isAsked := w.q.Group == "" || w.q.Group == group
+		if ok && isAsked {
+			w.tellDeadLetter(&letter, group)
 		}
 	}
 	if cut := w.history.cut; len(cut) > 0 {

@@ -9,13 +9,16 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/property"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -122,9 +125,9 @@ func ShowsPop(r *commitlog.Record) (pops.Key, bool) {
 // Copies returns the physical offsets of the retries and dead letters of r that lie after it in some topics. It is for a message
 // without a unique key. r may be such a copy itself.
 func (s *Search) Copies(ctx context.Context, r *commitlog.Record, topics []string) (found []int64, _ error) {
-	first, id := backlog.Original{QueueID: r.QueueID, Offset: r.QueueOffset, StoreTime: r.StoreTimestamp}, r.ID()
+	first, id := originalOf(r), r.ID()
 	if names.OfGroup(r.Topic) {
-		first, id = backlog.OriginalOf(r), cmp.Or(propertyOf(r, property.OriginMessageID), id)
+		id = cmp.Or(propertyOf(r, property.OriginMessageID), id)
 	}
 	homes := origin.Of(nil, string(r.Topic), message.Properties(r.Properties))
 	isHome := func(p origin.Pair) bool {
@@ -146,6 +149,31 @@ func (s *Search) Copies(ctx context.Context, r *commitlog.Record, topics []strin
 		sameMessage := c.BodyCRC == r.BodyCRC && namesFirst(c)
 		if sameMessage && slices.ContainsFunc(origin.Of(nil, string(c.Topic), message.Properties(c.Properties)), isHome) {
 			found = append(found, c.PhysicalOffset)
+		}
+	})
+	return found, err
+}
+
+// originalOf returns what the copies of a record say about their original.
+func originalOf(r *commitlog.Record) backlog.Original {
+	if names.OfGroup(r.Topic) {
+		return backlog.OriginalOf(r)
+	}
+	return backlog.Original{QueueID: r.QueueID, Offset: r.QueueOffset, StoreTime: r.StoreTimestamp, Timed: jobid.Stated(r)}
+}
+
+// ChosenLetters returns, by group, the physical offset of the dead letter of r that a work queue has sent to a topic of its choice.
+func (s *Search) ChosenLetters(ctx context.Context, r *commitlog.Record, groups *config.SubscriptionGroups) (map[string]int64, error) {
+	found, first, home := map[string]int64{}, originalOf(r), origin.Topic(string(r.Topic), message.Properties(r.Properties))
+	var queues []names.Queue
+	for _, g := range groups.Table.All() {
+		if topic, chosen := g.Attributes.Get(backlog.LettersAttribute + home); chosen {
+			queues = append(queues, names.Queue{Topic: topic})
+		}
+	}
+	err := s.walk(ctx, queues, r.PhysicalOffset, func(c *commitlog.Record) {
+		if backlog.OriginalOf(c) == first && propertyOf(c, message.PropertyRetryTopic) == home {
+			found[propertyOf(c, reserved.Owner)] = c.PhysicalOffset
 		}
 	})
 	return found, err

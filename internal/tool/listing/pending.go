@@ -58,6 +58,9 @@ func PendingRowOf(it *pending.Item) PendingRow {
 // jobIDOf returns the id of an item's job, or "" if the item is no job or does not name its original.
 func jobIDOf(it *pending.Item) string {
 	r := &it.Record
+	if it.Kind == pending.Timer && !names.OfGroup([]byte(it.Topic)) {
+		return jobid.OfTimer(&r.Record, it.QueueID).String()
+	}
 	original := backlog.Original{QueueID: r.QueueID, Offset: r.QueueOffset, Timed: jobid.Stated(&r.Record)}
 	if names.OfGroup(r.Topic) && string(r.Topic) != it.Topic {
 		original = backlog.OriginalOf(&r.Record)
