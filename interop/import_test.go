@@ -20,11 +20,8 @@ import (
 
 func TestRealConsumersContinueInAStoreImportedWithState(t *testing.T) {
 	inShifts(t, wireLines()[2], "state", func(t *testing.T, s *shifts) {
-		storectl, from, file := tool(t), t.TempDir(), filepath.Join(t.TempDir(), "export.jsonl")
-		open := leaveState(t, from)
-		require.NoError(t, os.WriteFile(file, []byte(storectl("export", from, "--state")), 0o600))
-		storectl("import", s.masterDir, file, "--segment-size", strconv.Itoa(pairSegment), "--queue-segment-size", "60000",
-			"--index-slots", "1000", "--index-entries", "4000")
+		open := leaveState(t, s.masterDir)
+		s.importWithState()
 		s.beginReal(map[string]string{"defaultMessageRequestMode": "POP"})
 		s.requirePopped(open, false)
 
@@ -47,6 +44,30 @@ func TestRealConsumersContinueInAStoreImportedWithState(t *testing.T) {
 		}
 		require.Equal(t, []string{"0=USD", "2000=EUR"}, prices)
 	})
+}
+
+func TestARealBrokerContinuesAnImportedTimerQueueThatIsEmpty(t *testing.T) {
+	inShifts(t, wire55(), "clean", func(t *testing.T, s *shifts) {
+		s.beginOurs()
+		s.set("ours", time.Second)
+		s.await("ours")
+		s.end(false)
+		s.importWithState()
+		s.beginReal(nil)
+		s.set("real", 5*time.Second)
+		s.await("real")
+		require.Equal(t, "2", s.must(remoting.GetMaxOffset, "topic=rmq_sys_wheel_timer queueId=0").Fields.Get("offset"), "no job gets an old id")
+		requireBodies(t, s.arrived, false, "ours", "real")
+	})
+}
+
+// importWithState replaces the directory by the import of its export.
+func (s *shifts) importWithState() {
+	storectl, file := tool(s.t), filepath.Join(s.t.TempDir(), "export.jsonl")
+	require.NoError(s.t, os.WriteFile(file, []byte(storectl("export", s.masterDir, "--state")), 0o600))
+	s.masterDir = s.t.TempDir()
+	storectl("import", s.masterDir, file, "--segment-size", strconv.Itoa(pairSegment), "--queue-segment-size", "60000",
+		"--index-slots", "1000", "--index-entries", "4000")
 }
 
 // leaveState writes a store with an expired queue, a large gap in a compacted one, a delivered delayed message and jobs.

@@ -58,7 +58,7 @@ func sealedMessages(l wireLine) map[string]message.Properties {
 // addedProperties are those that brokers and clients add or remove by themselves.
 const addedProperties = `MIN_OFFSET MAX_OFFSET CONSUME_START_TIME UNIQ_KEY CLUSTER MSG_REGION TRACE_ON WAIT DELAY REAL_TOPIC REAL_QID
 	RETRY_TOPIC ORIGIN_MESSAGE_ID TRAN_MSG TRANSACTION_CHECK_TIMES TRAN_PREPARED_QUEUE_OFFSET
-	TIMER_OUT_MS TIMER_ENQUEUE_MS TIMER_DEQUEUE_MS TIMER_SERVED`
+	TIMER_OUT_MS TIMER_ENQUEUE_MS TIMER_DEQUEUE_MS TIMER_SERVED _SYS_JOB_ID`
 
 func sealLines() []wireLine { return append(wireLines(), wire55()) }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/test/jobtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -51,6 +52,28 @@ func TestARealPopConsumerGetsWhatOurWorkQueueLeft(t *testing.T) {
 				defer func() { s.requireSeen(hooks, keyed, kill, 0) }() // after the wait for the other consumer
 			}
 			s.requirePopped(open, kill)
+		})
+	}
+}
+
+func TestARealPopConsumerGetsEachWaitingNamedJob(t *testing.T) {
+	for _, name := range []string{"clean", "imported"} {
+		inShifts(t, wire55(), name, func(t *testing.T, s *shifts) {
+			scene := &jobtest.Scene{Pause: invisible}
+			s.withoutBroker(false, func(store *rocketstore.Store) { scene.Fill(t, jobtest.Open(t, store)) })
+			if name == "imported" {
+				s.importWithState()
+			}
+			open := []string{"unread: replaced", "timed unread: replaced"} // RocketMQ reads no marks
+			for _, job := range scene.Jobs {
+				if job.State != workqueue.Finished && job.State != workqueue.Dead {
+					open = append(open, job.Body)
+				}
+			}
+			s.beginReal(map[string]string{"defaultMessageRequestMode": "POP"})
+			letters := s.startPopping(jobtest.Letters, "readers")
+			s.requireSeen(s.startPopping(jobtest.Tasks, jobtest.Group), open, false, surplusTime)
+			s.requireSeen(letters, []string{"letter", "timed letter"}, false, 0)
 		})
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/jobtest"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
@@ -55,4 +57,33 @@ func TestStartNamesTheMissingOptions(t *testing.T) {
 	m, err := replicated.Start(t.Context(), nil)
 	require.ErrorContains(t, err, "needs a directory")
 	require.Nil(t, m)
+}
+
+func TestNamedJobsAndTheirScheduleGoOnAtTheNextLeader(t *testing.T) {
+	longtest.Only(t)
+	peers, leaders := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}, make(chan int, 100)
+	members, queues := make([]*replicated.Member, len(peers)), make([]jobtest.Queues, len(peers))
+	for i, self := range peers {
+		m, err := replicated.Start(t.Context(), &replicated.Options{
+			Dir: golden.TempDir(t), Name: "shop", Self: self, Peers: peers,
+			Store: rocketstore.Options{SegmentSize: 64 << 10, QueueSegmentSize: 2000, NoIndex: true},
+			Lead: func(context.Context, *replicated.Term) error {
+				leaders <- i
+				return nil
+			},
+		})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = m.Close(context.Background()) }) // the test closes one itself
+		members[i] = m
+	}
+	first, scene := <-leaders, &jobtest.Scene{Pause: time.Hour}
+	for i, m := range members {
+		queues[i] = jobtest.Open(t, m.Store())
+		if i != first {
+			scene.Repeat(t, queues[i])
+		}
+	}
+	scene.Fill(t, queues[first])
+	require.NoError(t, members[first].Close(t.Context()))
+	scene.Require(t, queues[<-leaders], false)
 }

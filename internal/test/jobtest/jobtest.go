@@ -1,4 +1,4 @@
-// Package jobtest runs the tests of the jobs service against a store in memory.
+// Package jobtest runs the tests of the jobs service against a store in memory. It also has a [Scene] of jobs in every state.
 package jobtest
 
 import (
