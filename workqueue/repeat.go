@@ -245,7 +245,7 @@ func (r *repeat) checksum() uint32 {
 }
 
 func (r *repeat) key() string {
-	return "workqueue.Repeat " + r.queue.topic + " " + jobid.Label(r.queue.group, r.name)
+	return "repeating-job " + r.queue.topic + " " + jobid.Label(r.queue.group, r.name)
 }
 
 func (r *repeat) save(b *rocketstore.Batch, from, upTo time.Time) {

@@ -75,7 +75,6 @@ type Condition uint8
 const (
 	intact    Condition = iota
 	Replaced            // the log has it as finished, but its worker goes on; see succession.go
-	following           // it waits for a replaced job
 	Oversized           // it is too large for a dead letter
 	Missing             // damage or retention has taken it
 	Removed             // it was trimmed, deleted with its topic, or is not for the group; that is no loss

@@ -42,12 +42,12 @@ func (b *Board) NeedsCopy(j *Job) bool {
 	switch {
 	case !j.IsReadable():
 		return true
-	case b.StaysInPlace(j), b.SparesCopies, j.Condition == following:
+	case b.StaysInPlace(j), b.SparesCopies:
 		return false
 	case !b.IsOpen(): // a million messages may wait behind a key
 		return !j.InLine()
 	}
-	return !b.Order.isOwn() && !j.IsBehindKey() // a follower is still unread after a restart
+	return !b.Order.isOwn() && !j.IsBehindKey() // a follower waits in place; see succession.go
 }
 
 // HasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, only its check point

@@ -46,7 +46,6 @@ func (b *Board) HoldBack(j *Job, name string) bool {
 		return s != nil && s.next == j
 	}
 	s.next, b.successions.byJob[j] = j, s
-	j.Condition = following
 	if j.Line != nil {
 		j.Line.Out++
 	}
@@ -72,9 +71,6 @@ func (b *Board) leaveSuccession(j *Job) {
 // letGo undoes HoldBack.
 func (b *Board) letGo(j *Job) {
 	delete(b.successions.byJob, j)
-	if j.Condition == following {
-		j.Condition = intact
-	}
 	if j.Line != nil {
 		j.Line.Out--
 		b.offer(j.Line)
