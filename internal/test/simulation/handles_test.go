@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -33,7 +34,12 @@ func handleOperations() []operation {
 	}
 }
 
-func (j *job) id() workqueue.ID { return workqueue.ID{QueueID: j.QueueID, Offset: j.QueueOffset} }
+func (j *job) id() workqueue.ID {
+	if id := jobid.Stated(j.record); id.IsTimed() { // acceptTimed has compared it with the timer
+		return workqueue.ID(id)
+	}
+	return workqueue.ID{QueueID: j.QueueID, Offset: j.QueueOffset}
+}
 
 func receiptsOf(got []*workqueue.Job) (list []*receipt) {
 	for _, j := range got {

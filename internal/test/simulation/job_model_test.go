@@ -158,7 +158,7 @@ func (m *model) jobFor(c *crew, number int32, body []byte, properties message.Pr
 	got, want := properties.Map(), message.Properties(all[i].Properties).Map()
 	for _, name := range []string{
 		message.PropertyCRC32, message.PropertyRetryTopic, message.PropertyWait, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_RANK", "_SYS_ORIGINAL", "_SYS_POP_ID", "_SYS_LAST_ERROR",
-		"_SYS_DIED",
+		"_SYS_DIED", "_SYS_JOB_ID", "_SYS_JOB_NAME",
 		"_SYS_FIRST_LETTER", message.PropertyMultiDispatch, message.PropertyMultiQueueOffset,
 	} {
 		delete(got, name)

@@ -37,14 +37,15 @@ type sent struct {
 	due, delay int64 // of a timer, ms; delay is 0 if the message names a time
 	target     *sent // of a recall, or nil
 
-	tight   bool // it is near a limit, so the store may refuse it
-	forged  bool // its body holds a record that fits its place in the log
-	refused bool // as illegal or for lack of room, so it must not appear
-	erased  bool
-	waited  bool // its put waited for a sync
-	ended   bool // its producer has asked for the end of its transaction, or of its timer
-	excused bool // damage or force has taken a record of it, or a cut has said that it is lost
-	undone  bool // damage has taken the list that calls this timer finished
+	ofBroker bool // it was put as a broker does, which learns the queue offset of a waiting record
+	tight    bool // it is near a limit, so the store may refuse it
+	forged   bool // its body holds a record that fits its place in the log
+	refused  bool // as illegal or for lack of room, so it must not appear
+	erased   bool
+	waited   bool // its put waited for a sync
+	ended    bool // its producer has asked for the end of its transaction, or of its timer
+	excused  bool // damage or force has taken a record of it, or a cut has said that it is lost
+	undone   bool // damage has taken the list that calls this timer finished
 }
 
 // commits reports whether the producer commits the transaction with this message.

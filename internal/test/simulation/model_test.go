@@ -16,8 +16,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -246,7 +248,7 @@ func (m *model) print(to io.Writer) {
 // storeProperties are those that the store may add, change or remove.
 var storeProperties = []string{
 	message.PropertyDelay, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyCRC32, message.PropertyTransactionID,
-	message.PropertyTransactionCheckTimes, message.PropertyPreparedQueueOffset, message.PropertyMultiQueueOffset,
+	message.PropertyTransactionCheckTimes, message.PropertyPreparedQueueOffset, message.PropertyMultiQueueOffset, reserved.JobID,
 }
 
 // sentAs returns the message of which r is an undamaged copy.
@@ -276,10 +278,22 @@ func (m *model) sentAs(r *record) *sent {
 	return s
 }
 
+// offsetInResult returns the QueueOffset that the put of a record must return. That of a waiting message names no other job.
+func (m *model) offsetInResult(r *record) int64 {
+	switch s := m.sent[r.Flag]; {
+	case s == nil || s.ofBroker:
+	case isTimer(r):
+		return jobid.TimedOffset(r.QueueOffset)
+	case string(r.Topic) == names.ScheduleTopic:
+		return jobid.NoOffset
+	}
+	return r.QueueOffset
+}
+
 // accept checks that there is a reason for a new record.
 func (m *model) accept(r *record) {
-	if a, ok := m.acks[r.PhysicalOffset]; ok && a != (ack{r.Flag, r.QueueOffset}) {
-		fail("#%d was acknowledged at %d, but #%d is there", a.number, r.PhysicalOffset, r.Flag)
+	if a, ok := m.acks[r.PhysicalOffset]; ok && a != (ack{r.Flag, m.offsetInResult(r)}) {
+		fail("%+v was acknowledged at %d, but #%d is there with the queue offset %d", a, r.PhysicalOffset, r.Flag, r.QueueOffset)
 	}
 	delete(m.acks, r.PhysicalOffset)
 	m.checkQueueOffset(r)

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -109,7 +110,7 @@ func operations() []operation {
 func (w *world) put(m *sent) {
 	way := w.rng.IntN(4)
 	w.say("%s %v", [...]string{"Put", "Put", "PutAgain", "PutLoose"}[way], m)
-	m.waited = w.waits(m) && way != 3
+	m.waited, m.ofBroker = w.waits(m) && way != 3, way == 2
 	put := [...]func(context.Context, *message.Message) (rocketstore.PutResult, error){w.store.Put, w.store.Put, w.putAgain, w.store.PutLoose}[way]
 	res, err := put(w.ctx, m.Message)
 	w.answered(m, res, err)
@@ -163,7 +164,7 @@ func (w *world) putCopy() {
 		return
 	}
 	m := w.drawMessageTo(plain, pick(w, queues...))
-	m.Properties = message.Properties(pick(w, received...).Properties).Delete(message.PropertyUniqueKey)
+	m.Properties = reserved.WithoutJob(message.Properties(pick(w, received...).Properties)).Delete(message.PropertyUniqueKey)
 	m.Properties = m.Properties.Delete(message.PropertyDelay).Delete(message.PropertyTransactionPrepared) // it must not wait again
 	m.tight, m.waited, m.headers = true, w.waits(m), nil
 	w.say("a copy: PutAgain %v", m)
@@ -198,7 +199,7 @@ func (w *world) putBurst() {
 	var messages []message.Message
 	for range 2 + w.rng.IntN(5) {
 		m := w.drawMessage(pick(w, plain, plain, plain, plain, plain, plain, plain, pick(w, delayed, timed)))
-		m.tight, m.waited = m.tight || m.kind != plain, w.waits(m)
+		m.tight, m.waited, m.ofBroker = m.tight || m.kind != plain, w.waits(m), true
 		burst, messages = append(burst, m), append(messages, *m.Message)
 		w.say("%v", m)
 	}

@@ -4,8 +4,10 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/jobid"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // timer is what the log says about a timed message.
@@ -17,6 +19,10 @@ type timer struct {
 
 // latest returns the time in ms from which the timer is overdue. A delay may count from the record's store time.
 func (t *timer) latest() int64 { return max(t.due, t.stored.StoreTimestamp+t.delay) }
+
+func (t *timer) id() workqueue.ID {
+	return workqueue.ID{QueueID: t.QueueID, Offset: jobid.TimedOffset(t.stored.QueueOffset)}
+}
 
 func isTimer(r *record) bool    { return string(r.Topic) == names.TimerTopic }
 func isDoneList(r *record) bool { return string(r.Topic) == names.TimerDoneTopic }
@@ -122,6 +128,8 @@ func (m *model) acceptTimed(r *record, s *sent) {
 	case s.excused && (t == nil || t.end == nil || t.end.Flag != s.Flag || s.undone):
 	case t == nil:
 		fail("%v is copied, but never waited", s)
+	case jobid.Stated(r) != jobid.ID(t.id()):
+		fail("%v arrived with the id %v, want %v", s, jobid.Stated(r), t.id())
 	case t.end == nil:
 		m.checkTimerOrder(r, t)
 	case !isTimer(t.end) || t.end.StoreTimestamp < s.due: // a recall may be late
