@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -292,7 +293,7 @@ func (c *consumer) workOffJobs() {
 		for jobs := receive(c.ctx, q, 64); len(jobs) > 0; jobs = receive(c.ctx, q, 64) {
 			for _, j := range jobs {
 				check(j.Ack(c.ctx))
-				got = append(got, labelOfJob(j)+"@"+strconv.Itoa(j.Attempt))
+				got = append(got, labelOfJob(j)+url.PathEscape(j.Name)+"@"+strconv.Itoa(j.Attempt))
 				if key := c.orderKeyOf(&crew, j); key != "" {
 					byKey[key] = append(byKey[key], labelOfJob(j))
 				}

@@ -48,8 +48,11 @@ func (b *batch) matches(records []*record) bool {
 		return false
 	}
 	records = slices.DeleteFunc(slices.Clone(records), catalog.Is)
-	if b.job != nil {
+	if b.job != nil || b.hasNames() {
 		records = slices.DeleteFunc(records, isJobRecord)
+	}
+	if b.hasNames() { // it may replace a scheduled job
+		records = slices.DeleteFunc(records, func(r *record) bool { return isDoneList(r) || isTimer(r) && r.Flag == 0 })
 	}
 	if b.hasTrailer() && len(records) > 0 {
 		last := records[len(records)-1]
@@ -80,7 +83,10 @@ func (m *model) acceptBatch(records []*record) bool {
 		return false
 	}
 	i := slices.IndexFunc(m.pending, func(b *batch) bool { return b.matches(records[1:]) })
-	if isDoneList(records[len(records)-1]) || i < 0 && onlyBeginsSegment(records) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
+	if b := m.runBatch(records[1:]); b != nil {
+		i, m.pending = len(m.pending), append(m.pending, b)
+	}
+	if i < 0 && (isDoneList(records[len(records)-1]) || onlyBeginsSegment(records)) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
 		i, m.pending = len(m.pending), append(m.pending, &batch{})
 	}
 	if b := catalogBatch(records[1:]); i < 0 && b != nil {

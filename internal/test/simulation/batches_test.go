@@ -45,7 +45,11 @@ func (w *world) commit(s *rocketstore.Store, b *batch) ([]rocketstore.PutResult,
 	_, b.logEnd = s.Bounds()
 	draft := s.NewBatch()
 	for _, m := range b.messages {
-		draft.Put(m.Message)
+		if n := m.naming; n != nil {
+			n.inBatch = n.crew.local().PutIn(draft, m.Message, &n.PutOptions)
+		} else {
+			draft.Put(m.Message)
+		}
 	}
 	for _, o := range b.offsets {
 		draft.SetOffset(o.Topic, o.Group, o.QueueID, o.Offset)
@@ -77,7 +81,7 @@ func (w *world) answeredBatch(b *batch, results []rocketstore.PutResult, err err
 	w.say("%v: %v", b, err)
 	w.write.answered = true
 	w.catchUp()
-	if errors.Is(err, rocketstore.ErrDuplicate) && len(b.ids) > 0 || errors.Is(err, rocketstore.ErrConflict) && b.ifEnd != nil ||
+	if errors.Is(err, rocketstore.ErrDuplicate) && (len(b.ids) > 0 || b.hasNames()) || errors.Is(err, rocketstore.ErrConflict) && b.ifEnd != nil ||
 		errors.Is(err, rocketstore.ErrMessageIllegal) && b.tight {
 		return
 	}
@@ -93,6 +97,9 @@ func (w *world) answeredBatch(b *batch, results []rocketstore.PutResult, err err
 	}
 	for i, m := range b.messages {
 		m.waited = w.waitsForBatch(b)
+		if n := m.naming; n != nil {
+			n.id = n.inBatch
+		}
 		w.acknowledged(m.Flag, results[i], m.waited)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // notDrawn lists the methods and options that the simulation leaves out, by reason.
@@ -22,6 +23,7 @@ var notDrawn = map[string][]string{
 	"they need real directories":          {"Options.LogDirs", "Options.ReadOnlyLogDirs"},
 	"it has one writer at a time":         {"Options.LockWait"},
 	"only RocketMQ writes tiered storage": {"Options.TieredDir", "Retention.IgnoreUploads"},
+	"Receive and Filter do their work":    {"Queue.Jobs", "Options.Selector"},
 	"package grouptest sets it":           {"Options.Wiring"},
 }
 
@@ -63,6 +65,14 @@ func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
 			if f.IsExported() && !f.Anonymous {
 				look(reflect.TypeOf(v), f.Name, `\b(`+f.Name+`:|[or]\.`+f.Name+`\b.* = )`)
 			}
+		}
+	}
+	for m := range reflect.TypeFor[*workqueue.Queue]().Methods() {
+		look(reflect.TypeFor[workqueue.Queue](), m.Name, `(\bq|\.queue|\.local\(\))\.`+m.Name+`\b`)
+	}
+	for _, v := range []any{workqueue.Options{}, workqueue.PutOptions{}, workqueue.LeaseOptions{}} {
+		for f := range reflect.TypeOf(v).Fields() {
+			look(reflect.TypeOf(v), f.Name, `\b`+f.Name+`(:|\b.* = )`)
 		}
 	}
 	require.Empty(t, missing, "add these to the simulation")

@@ -47,6 +47,10 @@
 // In one of 31, they use Run, Fail, Postpone, TryReceive and Resume, and single jobs are listed, cancelled and retried: -sim.from=3 -sim.stride=31.
 // Those also have the changes of "storectl pending", which end given-up transactions too.
 //
+// Six seeds in 43 also have names, schedules and leases: -sim.from=3 -sim.stride=43, and so on up to 8. Those from 7 on have DeadLetters.
+// A name never has two waiting jobs, nor two with workers, unless damage or a rewind has brought old ones back. An id names one job.
+// A confirmed Lease or Queue.Ack outlasts any crash. Each schedule has one run, and the next call of Repeat continues it.
+//
 // One in 37 has Retention.Topic: jobs are dropped once finished, and a topic stays for ever, within a limit: -sim.from=7 -sim.stride=37.
 //
 // Every sixth seed loses or falsifies the progress of the delay levels before some openings: -sim.from=4 -sim.stride=6.

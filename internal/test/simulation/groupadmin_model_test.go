@@ -110,7 +110,8 @@ func (m *model) redrive(c *crew, s *groupChange, records []*record) {
 			record: j.record, earlier: was, changedAt: j.changedAt, excused: j.excused, repeats: j.repeats || twice,
 			handouts: max(1, j.handouts), taken: fact(s.end), current: fact(s.end), latest: j.latest, redrivenAt: r.PhysicalOffset,
 		}
-		j.keyTakenUntil = was.keyTakenUntil
+		j.keyTakenUntil, j.unanswered = was.keyTakenUntil, was.unanswered
+		m.acceptRedriven(c, j, r)
 		letters = slices.Delete(letters, i, i+1)
 	}
 }
@@ -143,6 +144,7 @@ func (j *job) restore(end int64) {
 	for j.earlier != nil && j.changedAt > end {
 		now := *j
 		*j = *j.earlier
+		j.unanswered += now.unanswered
 		j.handouts, j.latest, j.current = j.handouts+now.handouts, max(j.latest, now.latest), 0
 		j.repeats = j.repeats || j.touched() || now.touched() || now.repeats // the damage may lie before the cut
 		j.excused = j.excused || now.excused

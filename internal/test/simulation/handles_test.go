@@ -17,7 +17,7 @@ import (
 )
 
 // usesHandles reports whether the workers of a history use Run, Fail, Postpone, TryReceive and Resume, and an operator changes single jobs.
-func usesHandles(seed uint64) bool { return seed%31 == 3 && !pops(seed) }
+func usesHandles(seed uint64) bool { return seed%31 == 3 && !pops(seed) || usesNames(seed) }
 
 func handleOperations() []operation {
 	return []operation{
@@ -63,11 +63,12 @@ func (q tryingQueue) take(ctx context.Context, n int) ([]*receipt, error) {
 }
 
 // checkHandle judges what a handed job says about itself. It was received after the log had reached a physical offset.
-func (w *world) checkHandle(c *crew, j *job, h *receipt, before int64) {
+func (w *world) checkHandle(c *crew, j *job, h *receipt, others []*receipt, before int64) {
 	got, ok := h.lease.(*workqueue.Job)
 	if !ok || j.mayBeGone() {
 		return
 	}
+	w.checkName(c, j, got, others, w.now())
 	isNew := j.handouts == 1 && !j.mayBeReserved && j.PhysicalOffset < before
 	mayWait := c.hasOrder() || c.releases // for its key, or for a rate
 	isBlanked := w.model.sent[j.Flag].erased && got.LastError == stars(got.LastError)
@@ -219,7 +220,8 @@ func (m *model) hasLetter(c *crew, j *job) bool {
 
 // isKnown reports whether the store must know a job by its id, or else whether it must not.
 func (w *world) isKnown(c *crew, j *job) (must, mustNot bool) {
-	if j.erratic() || !w.unharmed() || w.inDeletion() || w.mayLackRoomForHistory(j) {
+	mayRun := j.replaced != 0 && j.keyTakenUntil > w.now()
+	if j.erratic() || mayRun || !w.unharmed() || w.inDeletion() || w.mayLackRoomForHistory(j) {
 		return false, false
 	}
 	isDead := w.model.hasLetter(c, j)
@@ -246,13 +248,7 @@ func (w *world) cancelWith(c *crew, j *job, cancel func() error) {
 		return
 	}
 	cancelled := w.ok("Cancel", err)
-	for _, h := range c.held {
-		if h.state == j {
-			h.unsure = true
-		}
-	}
-	j.cancelledUnread = j.cancelledUnread || j.taken == 0 || j.erratic()
-	j.mayBeAcked, j.mayBeReserved, j.keyTakenUntil = true, true, j.latest
+	c.mayCancel(j)
 	switch must, _ := w.isKnown(c, j); {
 	case !cancelled, j.excused, w.mayLackRoomForHistory(j): // another record may have the job's number, or lack its id
 	case mustNot:
@@ -262,6 +258,15 @@ func (w *world) cancelWith(c *crew, j *job, cancel func() error) {
 	default:
 		j.acked = fact(w.model.end)
 	}
+}
+
+// mayCancel records that a call may have cancelled a job.
+func (c *crew) mayCancel(j *job) {
+	for _, h := range c.held {
+		h.unsure = h.unsure || h.state == j
+	}
+	j.cancelledUnread = j.cancelledUnread || j.taken == 0 || j.erratic()
+	j.mayBeAcked, j.mayBeReserved, j.keyTakenUntil = true, true, j.latest
 }
 
 func (w *world) retryNow() {

@@ -40,6 +40,7 @@ type crew struct {
 	opened    int          // counts the openings of its queue
 	limited   bool         // it may have a pause or a rate
 	asked     *groupChange // whose batch has not appeared, or nil
+	run       *sent        // of the last Repeat, or nil
 }
 
 func newCrews() []*crew {
@@ -63,16 +64,19 @@ type job struct {
 
 	*record
 	handouts, attempt int
-	deadline, latest  int64 // ms: of the last attempt or 0 if unknown, and of any attempt that the store may remember
+	unanswered        int    // the leases that may have counted an attempt, and then failed
+	receipt           string // of the last handout
+	deadline, latest  int64  // ms: of the last attempt or 0 if unknown, and of any attempt that the store may remember
 
-	taken   fact // retention must keep it
-	current fact // attempt and deadline
-	acked   fact
-	failed  fact     // with lastError
-	removed fact     // a trim or a deletion has ended it
-	results []*batch // that were to finish it
-	source  *record  // from which its lost retry copy can be made again, or nil
-	letter  *record  // its dead letter, if the log still has that
+	taken    fact // retention must keep it
+	current  fact // attempt and deadline
+	acked    fact
+	failed   fact     // with lastError
+	removed  fact     // a trim or a deletion has ended it
+	replaced fact     // a put has taken its name, so only its worker may go on
+	results  []*batch // that were to finish it
+	source   *record  // from which its lost retry copy can be made again, or nil
+	letter   *record  // its dead letter, if the log still has that
 
 	lastError       string
 	cancelledUnread bool  // only a reset that moves its queue back lets it come again
@@ -82,6 +86,7 @@ type job struct {
 	changedAt int64 // the physical offset after that change
 
 	mayBeAcked, mayBeRejected bool
+	nameless                  bool // it was redriven without a name
 	ackedUnharmed             bool // no fault has kept its acknowledgement from the log
 	mayBeReserved             bool // by a Receive that could not read it
 	overtook                  bool // it was acknowledged before an earlier job of its run, so it may come again
@@ -135,6 +140,9 @@ func (m *model) jobsOf(c *crew) (list []*job) {
 			twin.excused, j.excused = true, true
 		}
 		j.dropped, j.hidden = j.dropped || j.handouts == 0 && !m.serves(r), j.handouts == 0 && m.hides(r)
+		if s := m.sent[r.Flag]; s.nameIn(c) != "" && s.naming.follows {
+			j.mayBeReserved = true
+		}
 		seen[r.Flag], list = j, append(list, j)
 	}
 	return list
@@ -158,14 +166,14 @@ func (m *model) jobFor(c *crew, number int32, body []byte, properties message.Pr
 	got, want := properties.Map(), message.Properties(all[i].Properties).Map()
 	for _, name := range []string{
 		message.PropertyCRC32, message.PropertyRetryTopic, message.PropertyWait, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_RANK", "_SYS_ORIGINAL", "_SYS_POP_ID", "_SYS_LAST_ERROR",
-		"_SYS_DIED", "_SYS_JOB_ID", "_SYS_JOB_NAME",
+		"_SYS_DIED", "_SYS_JOB_ID", "_SYS_JOB_ORIGINAL", "_SYS_JOB_NAME",
 		"_SYS_FIRST_LETTER", message.PropertyMultiDispatch, message.PropertyMultiQueueOffset,
 	} {
 		delete(got, name)
 		delete(want, name)
 	}
 	if !bytes.Equal(body, all[i].Body) || !all[i].excused && !maps.Equal(got, want) {
-		fail("the job #%d of %s differs from its message", number, c.name)
+		fail("the job #%d of %s differs from its message: %.40q, want %.40q", number, c.name, got, want)
 	}
 	return all[i]
 }
@@ -195,16 +203,18 @@ func mayHoldJobs(r *record) bool {
 func (m *model) acceptJobCopy(r *record) {
 	c := m.crews[slices.IndexFunc(m.crews, func(c *crew) bool { return strings.Contains(string(r.Topic), c.name) })]
 	j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
-	switch dead := string(r.Topic) == names.DeadLetterPrefix+c.name; {
+	switch dead := string(r.Topic) == names.DeadLetterPrefix+c.name || string(r.Topic) == c.DeadLetters; {
 	case j.erratic():
 		if dead {
 			j.letter = r
 		}
 	case j.PhysicalOffset < m.deletedAt(jobTopic):
 		fail("the job #%d is copied to %s after the deletion of its topic", r.Flag, r.Topic)
+	case dead && j.replaced != 0 && j.mayBeRejected:
+		j.letter = r
 	case !j.touched() && !c.receiving || j.finished():
 		fail("the job #%d is copied to %s, although it is not open", r.Flag, r.Topic)
-	case dead && !j.mayBeRejected && j.handouts < c.MaxAttempts:
+	case dead && !j.mayBeRejected && j.handouts+j.unanswered < c.MaxAttempts:
 		fail("the job #%d of %s is a dead letter after %d attempts", r.Flag, c.name, j.handouts)
 	case dead:
 		j.letter = r
@@ -220,6 +230,9 @@ func (j *job) secure(end int64) {
 // forget ends a group's receipts, and the facts that the log up to an offset does not hold.
 func (c *crew) forget(end int64) {
 	for _, h := range c.held {
+		if isLeased := h.leased != 0 && h.leased <= fact(end) && h.leased == h.state.current; isLeased && c.resumes && h.state.replaced == 0 {
+			continue
+		}
 		h.ended = !c.pops && !c.resumes
 		if !h.ended { // the log may know the receipt
 			h.unsure, h.until = true, math.MaxInt64
@@ -228,7 +241,7 @@ func (c *crew) forget(end int64) {
 	for _, j := range c.jobs {
 		j.restore(end)
 		j.overtook = false
-		for _, f := range []*fact{&j.taken, &j.current, &j.acked, &j.failed, &j.removed} {
+		for _, f := range []*fact{&j.taken, &j.current, &j.acked, &j.failed, &j.removed, &j.replaced} {
 			if *f > fact(end) {
 				*f = 0
 			}
@@ -269,7 +282,8 @@ func (m *model) dropJobs(r *record, forced, uncopied bool) {
 // checkProtected fails if retention takes a message that a protected group has yet to read. The workers demand the other jobs.
 func (m *model) checkProtected(r *record) {
 	for _, c := range m.crews {
-		if !c.protected || !c.selects(r) || m.hides(r) {
+		_, mayBeLeased := c.queue.(*leasingQueue) // the model has yet to learn of the answer
+		if !c.protected || !c.selects(r) || m.hides(r) || mayBeLeased {
 			continue
 		}
 		j := c.job(r)

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -19,6 +21,8 @@ type receipt struct {
 	Attempt int
 	state   *job
 	until   int64 // ms
+	leased  fact  // Lease has confirmed it
+	inRun   bool  // of SameKey
 	ended   bool
 	missed  bool // by TryReceive
 	undone  bool // its attempt counts only if a crash has taken the undo
@@ -117,6 +121,9 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	for _, j := range w.model.jobsOf(c) {
 		j.mayBeReserved = j.mayBeReserved || !w.healthy() || w.faulty && !w.model.serves(j.record) // a fault may leave its unit
 	}
+	if _, leases := c.queue.(*leasingQueue); leases && err != nil && !w.healthy() {
+		w.mayHaveLeased(c)
+	}
 	if ctx.Err() != nil && err != nil {
 		w.settle()
 		if due != nil && w.unharmed() {
@@ -143,11 +150,14 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 			}
 			w.checkHandout(c, j, handed, got, now)
 			w.checkPriority(c, j, end)
-			w.checkHandle(c, j, handed, end)
+			w.checkHandle(c, j, handed, got, end)
 			w.secureEarlierAcks(c, j, durable)
 		}
 		if j.taken == 0 || j.mayBeAcked {
 			j.taken, j.mayBeAcked = inMemory, false
+		}
+		if local, ok := handed.lease.(*workqueue.Job); ok {
+			j.receipt = local.Receipt
 		}
 		j.attempt, j.current, j.overtook = handed.Attempt, inMemory, false
 		j.deadline = now + c.Invisible.Milliseconds()
@@ -174,7 +184,7 @@ func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, n
 		fail("the job #%d names %s/%d", j.Flag, got.Message.Topic, got.Message.QueueID)
 	case j.finished():
 		fail("the finished job #%d of %s comes again", j.Flag, c.name)
-	case got.Attempt < 1 || got.Attempt > j.handouts || got.Attempt > c.MaxAttempts && !w.mayBeTooLarge(j):
+	case got.Attempt < 1 || got.Attempt > j.handouts+j.unanswered || got.Attempt > c.MaxAttempts && !w.mayBeTooLarge(j):
 		fail("the job #%d of %s has the attempt %d at its handout %d", j.Flag, c.name, got.Attempt, j.handouts)
 	case j.mayBeGone():
 		return
@@ -190,7 +200,7 @@ func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, n
 func (w *world) dueJob(c *crew, now, before int64) *job {
 	blocked := map[orderKey]bool{}
 	for _, j := range c.jobs {
-		if j.keyTakenUntil > now {
+		if j.keyTakenUntil > now || j.isPending() && w.model.awaitsReplaced(c, j, now) {
 			blocked[c.keyOf(j)] = true
 		}
 		if c.hasOrder() && (j.erratic() || !j.finished()) && j.dueAt() > now {
@@ -203,7 +213,7 @@ func (w *world) dueJob(c *crew, now, before int64) *job {
 	delete(blocked, orderKey{})
 	crowded := w.mayBeCrowded(c)
 	for _, j := range w.model.jobsOf(c) {
-		if crowded && j.taken == 0 {
+		if crowded && j.taken == 0 || j.isPending() && w.model.awaitsReplaced(c, j, now) {
 			continue
 		}
 		if j.isPending() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[c.keyOf(j)] {
@@ -280,6 +290,10 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	if c.pops { // its context is that of a request, with which it first looks for the job
 		stopping = w.ctx
 	}
+	recording := w.recording
+	if j.replaced != 0 { // the log has it as finished already
+		recording = func(_ string, call func() error) error { return call() }
+	}
 	var err error
 	if c.resumes {
 		if !w.openQueue(c) {
@@ -292,13 +306,13 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	case way == "Ack":
 		err = h.Ack(stopping)
 	case way == "AckIn":
-		err = w.ackIn(h)
+		err = w.ackIn(c, h)
 	case way == "Retry":
-		err = w.recording(way, func() error { return h.Retry(stopping, d) })
+		err = recording(way, func() error { return h.Retry(stopping, d) })
 	case way == "Fail":
-		err = w.recording(way, func() error { return w.failJob(h, d) })
+		err = recording(way, func() error { return w.failJob(h, d) })
 	case way == "Extend":
-		err = w.recording(way, func() error { return h.Extend(w.ctx, d) })
+		err = recording(way, func() error { return h.Extend(w.ctx, d) })
 	case way == "Reject":
 		err = w.recording(way, func() error { return h.Reject(w.ctx) })
 	}
@@ -319,6 +333,9 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		}
 		j.latest, h.until = max(j.latest, w.now()+d.Milliseconds()), w.now()+d.Milliseconds()
 	}
+	if j.replaced != 0 {
+		j.keyTakenUntil = j.latest
+	}
 	w.catchUp()
 	if !w.ok(way, err) {
 		j.dropped = j.dropped || overtakes && way == "Ack"
@@ -326,9 +343,12 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		return
 	}
 	h.ended = way != "Extend"
+	if h.ended && j.replaced != 0 && !j.mayBeAcked {
+		j.keyTakenUntil = 0
+	}
 	if way == "Ack" {
 		w.observe()
-		j.acked, j.overtook, j.ackedUnharmed = inMemory, overtakes, w.unharmed()
+		j.acked, j.overtook, j.ackedUnharmed = cmp.Or(j.acked, inMemory), overtakes, w.unharmed()
 		if overtakes {
 			j.acked, j.dropped = 0, true
 		}
@@ -336,6 +356,9 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		w.settle()
 		if w.unharmed() {
 			j.secure(w.model.end)
+			if way == "Reject" && j.letter != nil && !j.erratic() && string(j.letter.Topic) != cmp.Or(c.DeadLetters, names.DeadLetterPrefix+c.name) {
+				fail("the dead letter #%d lies in %s", j.Flag, j.letter.Topic)
+			}
 			if (way == "Reject" || way == "AckIn") && j.isPending() {
 				fail("the job #%d is open after %s", j.Flag, way)
 			}
@@ -344,18 +367,21 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 }
 
 // ackIn finishes a job in a batch, which its condition may refuse.
-func (w *world) ackIn(h *receipt) error {
+func (w *world) ackIn(c *crew, h *receipt) error {
 	b, result := w.drawBatch(), w.newMessage(plain, queue{rareTopic, 2})
 	result.batch, b.messages, b.job = b, append(b.messages, result), h.lease
 	if w.oneIn(4) {
 		b.ids = []string{pick(w, batchIDs...)}
+	}
+	if name := w.model.sent[h.state.Flag].nameIn(c); slices.Contains(jobNames, name) && c.queue != nil && w.oneIn(2) {
+		w.addNamed(b, jobName{c, name})
 	}
 	var results []rocketstore.PutResult
 	err := w.recording("AckIn", func() (err error) {
 		results, err = w.commit(w.store, b)
 		return err
 	})
-	if err == nil && h.state.finished() && !h.state.erratic() {
+	if err == nil && h.state.finished() && !h.state.erratic() && h.state.replaced == 0 {
 		fail("the job #%d has a result, although it was finished", h.state.Flag)
 	}
 	if !errors.Is(err, workqueue.ErrExpired) {
@@ -375,7 +401,7 @@ func (w *world) countJobs() {
 		}
 		if j.erratic() {
 			most += math.MaxInt32
-		} else if j.touched() && !j.finished() && j.PhysicalOffset >= w.model.deletedAt(jobTopic) {
+		} else if j.touched() && (!j.finished() || j.replaced != 0) && j.PhysicalOffset >= w.model.deletedAt(jobTopic) {
 			most++
 		}
 	})

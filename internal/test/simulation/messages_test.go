@@ -33,6 +33,7 @@ type sent struct {
 	level   int
 	batch   *batch // or nil
 	headers map[string]string
+	naming  *naming // nil unless it was given to a work queue
 
 	due, delay int64 // of a timer, ms; delay is 0 if the message names a time
 	target     *sent // of a recall, or nil

@@ -67,6 +67,8 @@ type model struct {
 	keyed      compaction
 	drops      drops
 
+	dispossessed []*job // unfinished when a put took their names, as far as the model knew
+
 	batches   []*batch              // those in log, in its order
 	pending   []*batch              // committed, and not yet in log
 	parts     map[*record][]*record // for each record of a batch, the earlier ones
@@ -249,6 +251,7 @@ func (m *model) print(to io.Writer) {
 var storeProperties = []string{
 	message.PropertyDelay, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyCRC32, message.PropertyTransactionID,
 	message.PropertyTransactionCheckTimes, message.PropertyPreparedQueueOffset, message.PropertyMultiQueueOffset, reserved.JobID,
+	reserved.JobName,
 }
 
 // sentAs returns the message of which r is an undamaged copy.
@@ -262,7 +265,7 @@ func (m *model) sentAs(r *record) *sent {
 		delete(got, name)
 		delete(want, name)
 	}
-	if s.kind == timed || s.kind == recall {
+	if s.kind == timed || s.kind == recall || s.naming != nil {
 		maps.DeleteFunc(got, func(name, _ string) bool {
 			return want[name] == "" && (name == message.PropertyUniqueKey || strings.HasPrefix(name, "TIMER_"))
 		})
@@ -323,6 +326,9 @@ func (m *model) accept(r *record) {
 		return
 	}
 	s := m.sentAs(r)
+	if s.naming != nil && !m.inPass(r) {
+		m.acceptPut(r, s)
+	}
 	if s.kind == timed || s.kind == recall {
 		m.acceptTimed(r, s)
 		return

@@ -48,8 +48,8 @@ func (j *job) age() int64 { return cmp.Or(j.redrivenAt, j.PhysicalOffset) }
 // checkOrder fails if a job overtakes an older one of its key. before holds the earlier jobs of the same answer.
 func (w *world) checkOrder(c *crew, j *job, before []*receipt) {
 	for _, e := range w.model.jobsOf(c) {
-		staged := e.handouts >= c.MaxAttempts && !w.healthy() // its dead letter may not have reached the file
-		inRun := c.pops && slices.ContainsFunc(before, func(h *receipt) bool { return h.state == e })
+		staged := e.handouts+e.unanswered >= c.MaxAttempts && !w.healthy() // its dead letter may not have reached the file
+		inRun := slices.ContainsFunc(before, func(h *receipt) bool { return h.state == e && (c.pops || h.inRun) })
 		if c.sharesKey(e, j) && e.age() < j.age() && e.isPending() && !e.repeats && !staged && !inRun {
 			fail("the ordered job #%d overtakes #%d", j.Flag, e.Flag)
 		}

@@ -75,6 +75,9 @@ func drawHistory(seed uint64) []step {
 	if usesHandles(seed) && !isOlder(seed) {
 		all = append(all, operatorOperations()...)
 	}
+	if usesNames(seed) {
+		all = append(all, nameOperations()...)
+	}
 	if usesLight(seed) {
 		all = append(all, lightOperations()...)
 	}

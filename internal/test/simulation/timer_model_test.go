@@ -98,10 +98,10 @@ func (m *model) reviveLag(now int64) (lag int64) {
 	return lag
 }
 
-// inPass reports whether a record belongs to a batch in which the store delivers or cancels timers.
+// inPass reports whether a record belongs to a batch in which the store delivers or cancels timers. That may be part of a named put.
 func (m *model) inPass(r *record) bool {
 	b := m.batchOf(r)
-	return b != nil && isDoneList(b.last())
+	return b != nil && slices.ContainsFunc(b.records, isDoneList) && (r.Flag == 0 || len(b.messages) == 0)
 }
 
 // acceptDone checks that a done list ends no timer that still has to arrive.

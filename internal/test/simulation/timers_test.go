@@ -72,12 +72,16 @@ func (w *world) cancelAny() {
 	}
 }
 
-// cancel checks that the answer of CancelTimer agrees with the log.
 func (w *world) cancel(m *sent, at int64) {
+	w.cancelBy(m, func() error { return w.store.CancelTimer(w.ctx, at) })
+}
+
+// cancelBy checks that the answer to the cancellation of a timer agrees with the log.
+func (w *world) cancelBy(m *sent, cancel func() error) {
 	before, unsure := w.model.end, m.ended
 	m.ended = true
-	err := w.store.CancelTimer(w.ctx, at)
-	w.say("cancel #%d at %d: %v", m.Flag, at, err)
+	err := cancel()
+	w.say("cancel #%d: %v", m.Flag, err)
 	w.catchUp()
 	if !errors.Is(err, rocketstore.ErrNotFound) && !w.ok("CancelTimer", err) {
 		return

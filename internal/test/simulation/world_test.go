@@ -103,6 +103,9 @@ func newWorld(seed uint64, log io.Writer) *world {
 		w.model.crews[0].Ordered, w.model.crews[0].OrderByKey = false, true
 	}
 	w.model.crews[0].MayExpire = letsJobsExpire(seed)
+	if c := w.model.crews[0]; usesNames(seed) && seed%43 > 6 {
+		c.DeadLetters = lettersPrefix + c.name
+	}
 	for _, c := range w.model.crews {
 		c.handles, c.resumes = usesHandles(seed), usesHandles(seed) && seed%3 != 0
 		c.pops, c.releases, c.ranks = pops(seed), changesGroups(seed), usesPriorities(seed) && !c.hasOrder()
@@ -176,6 +179,7 @@ func (w *world) do(s step) {
 	s.op.run(w)
 	w.settle()
 	w.checkPromise()
+	w.model.checkDispossessed()
 	if h := w.disk.state(); w.store == nil || h.death != alive || h.lasting && w.oneIn(3) {
 		w.stop(pick(w, killed, alive))
 		w.open()
