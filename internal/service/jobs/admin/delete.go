@@ -42,8 +42,9 @@ func deleteGroup(ctx context.Context, j *jobs.Joint, name string, stored func())
 	}
 	j.Draft.RemoveOffsets(func(_, group string) bool { return group == name })
 	j.Edit(all.Pulled()).Then(stored)
+	hasPoint := func(open *board.Job) bool { return open.HasPoint() && open.Condition != board.Replaced } // dissolve ends the replaced ones
 	for _, g := range j.Groups {
-		for _, open := range g.SelectJobs(func(open *board.Job) bool { return open.HasPoint() }) {
+		for _, open := range g.SelectJobs(hasPoint) {
 			j.Edit(g.Key).Drop(open)
 			if err := j.MakeRoom(ctx); err != nil {
 				return err
