@@ -37,6 +37,8 @@ func (q *Queue) Lease(ctx context.Context, n int, o *LeaseOptions) ([]*Job, erro
 
 // Ack finishes the job that has a receipt, and is durable when it returns nil, under any sync policy. Unlike [Job.Ack], it also accepts a
 // receipt whose time is over, unless the job was handed out again or is dead. Any other text gives [ErrExpired], and so does a second call.
+//
+// After a Release, a Postpone or a crash, the next receipt may have the same Attempt. Once its time is over too, Ack may accept either.
 func (q *Queue) Ack(ctx context.Context, receipt string) error { return q.core.AckTicket(ctx, receipt) }
 
 // Resume returns the job that has a receipt, unlike [rocketstore.ConsumerGroup.Resume], which ends a pause. It works while the
