@@ -143,6 +143,7 @@ func (w *world) checkHolder(n jobName, id workqueue.ID, ended []workqueue.ID) {
 }
 
 // replaceRunning gives the name of a job that a worker has to another one. The worker may have answered just before.
+// Sometimes a change of the group or of the log then meets both jobs.
 func (w *world) replaceRunning() {
 	n, ok := w.drawName(jobNames...)
 	if !ok {
@@ -157,6 +158,9 @@ func (w *world) replaceRunning() {
 	w.putNamed(w.drawNamed(n))
 	if w.oneIn(2) {
 		w.receive(n.crew, 10)
+	}
+	if w.oneIn(2) {
+		pick(w, w.resetGroup, w.deleteGroup, w.redrive, w.trimAny, w.deleteAny, w.expireTimers, w.closeQueue, w.cancelJob, w.checkLists, w.truncate)()
 	}
 }
 
@@ -356,7 +360,8 @@ func (w *world) repeat() {
 	w.write.answered = true
 	w.observe()
 	isTooFar := m.naming.schedule.due.Load()-w.now() > (3650 * day).Milliseconds() // the clock shows 1970
-	if isTooFar || !w.ok("Batch.Commit", err) {
+	lacksValue := errors.Is(err, rocketstore.ErrDuplicate) && w.model.skipped
+	if isTooFar || lacksValue || !w.ok("Batch.Commit", err) {
 		return
 	}
 	if end := w.model.end; w.find(n) && isNew && w.model.end == end && w.unharmed() && !w.inDeletion() {
