@@ -92,7 +92,7 @@ func (w *world) truncate() {
 func (m *model) undoAcks(at int64) {
 	m.eachJob(func(j *job) {
 		if j.acked > fact(at) && j.acked != fact(j.changedAt) { // a reset holds until the log loses it
-			j.acked, j.current = 0, 0
+			j.acked, j.current, j.mayBeAcked, j.wentBack = 0, 0, true, true
 		}
 	})
 }

@@ -86,6 +86,7 @@ type job struct {
 	changedAt int64 // the physical offset after that change
 
 	mayBeAcked, mayBeRejected bool
+	wentBack                  bool // a cut that has failed may have taken its end back
 	nameless                  bool // it was redriven without a name
 	ackedUnharmed             bool // no fault has kept its acknowledgement from the log
 	mayBeReserved             bool // by a Receive that could not read it

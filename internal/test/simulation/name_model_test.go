@@ -48,7 +48,7 @@ func (m *model) mayShare(n jobName) bool {
 	jobs, timers := m.namesakes(n)
 	for _, j := range jobs {
 		for state := j; state != nil; state = state.earlier {
-			if state.erratic() || state.replayed != 0 {
+			if state.erratic() || state.replayed != 0 || state.wentBack {
 				return true
 			}
 		}
