@@ -10,13 +10,17 @@ import (
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-// confirm follows a call that is durable under any sync policy. It returns the physical offset up to which the log has its records.
-func (w *world) confirm() int64 {
+// confirm follows a call that is durable under any sync policy, and has written a record after a physical offset. It returns the
+// offset up to which the log is safe.
+func (w *world) confirm(after int64) int64 {
 	if w.group != nil { // its members have what the log has
 		_, end := w.store.Bounds()
 		return end
 	}
 	durable := durableEndOf(w.store)
+	if durable <= after {
+		fail("a durable call returns, but the log is synced only up to %d, where its record begins at the earliest", durable)
+	}
 	w.model.synced(durable)
 	return durable
 }
@@ -37,7 +41,7 @@ type leasingQueue struct {
 }
 
 func (q *leasingQueue) take(ctx context.Context, n int) ([]*receipt, error) {
-	o := q.options
+	o, before := q.options, q.world.model.end
 	got, err := q.Lease(ctx, n, &o)
 	isMissed := o.NoWait && len(got) == 0 && err == nil
 	if isMissed {
@@ -45,7 +49,7 @@ func (q *leasingQueue) take(ctx context.Context, n int) ([]*receipt, error) {
 		got, err = q.Lease(ctx, n, &o)
 	}
 	if err == nil {
-		q.end = q.world.confirm()
+		q.end = q.world.confirm(before)
 	}
 	list := receiptsOf(got)
 	for _, h := range list {
@@ -97,6 +101,10 @@ func (w *world) ackReceipt() {
 	// A release or a crash may repeat the number of an attempt. Once that is over, both receipts stand for it.
 	isSuperseded := text != j.receipt && j.current != 0 && (j.attempt > h.Attempt || c.isWithWorker(j, w.now()))
 	mustRefuse := !j.erratic() && (j.finished() && j.replaced == 0 || isSuperseded)
+	before := w.model.end
+	if j.replaced != 0 { // the log has it as finished already
+		before = -1
+	}
 	err := c.local().Ack(w.stopping, text)
 	w.say("%s: Queue.Ack #%d, attempt %d, late %t: %v", c.name, j.Flag, h.Attempt, h.until <= w.now(), err)
 	if errors.Is(err, workqueue.ErrExpired) {
@@ -113,7 +121,7 @@ func (w *world) ackReceipt() {
 		if mustRefuse {
 			fail("Queue.Ack accepts an old receipt of #%d", j.Flag)
 		}
-		j.acked, j.keyTakenUntil = min(cmp.Or(j.acked, inMemory), fact(w.confirm())), 0
+		j.acked, j.keyTakenUntil = min(cmp.Or(j.acked, inMemory), fact(w.confirm(before))), 0
 	}
 	for _, other := range slices.DeleteFunc(slices.Clone(c.held), func(other *receipt) bool { return other.state != j }) {
 		other.unsure = true

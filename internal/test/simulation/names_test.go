@@ -277,7 +277,7 @@ func (w *world) cancelScheduled() {
 	w.cancelBy(t.sent, func() error {
 		err := n.crew.local().Cancel(w.ctx, t.id())
 		if err == nil {
-			w.confirm()
+			w.confirm(w.model.end)
 		}
 		return err
 	})

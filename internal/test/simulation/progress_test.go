@@ -277,7 +277,8 @@ func (w *world) followAdvice(why string, pending int64) {
 	if health != nil {
 		refusal = health.Error()
 	}
-	if w.forbidsKept && saysOwed(refusal) && strings.Contains(refusal, "NoKeptFiles") && len(w.pendingRecords()) > 0 {
+	hasLetters := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.mayHold() && len(w.model.lettersOf(c)) > 0 })
+	if w.forbidsKept && saysOwed(refusal) && strings.Contains(refusal, "NoKeptFiles") && (hasLetters || len(w.pendingRecords()) > 0) {
 		w.say("a pending record holds its segment, so kept files are allowed")
 		w.forbidsKept, w.opts.Retention.NoKeptFiles = false, false
 		w.ok("SetRetention", w.store.SetRetention(w.ctx, w.opts.Retention))
