@@ -1,10 +1,14 @@
 package workqueue_test
 
 import (
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -17,5 +21,27 @@ func TestGroupIsDeletedWhileAReplacedJobRuns(t *testing.T) {
 		r.putJob("new", workqueue.PutOptions{Name: "n", Replace: true})
 		r.ok(r.store.ConsumerGroup(group).Delete(r.ctx))
 		require.ErrorIs(r, job.Ack(r.ctx), workqueue.ErrExpired)
+	})
+}
+
+func TestQueueOpensAfterAPostponedJobCouldNotBeCopied(t *testing.T) {
+	bubble(t, func(r *rig) {
+		disk := crashfs.New(r.disk)
+		r.options.FS, r.options.MaxMapped = disk, 1
+		r.start("a")
+		job := r.expect("a", 1)
+		for range 3 {
+			r.send(&message.Message{Topic: "Noise", Body: make([]byte, segment*2/3)})
+		}
+		r.ok(job.Postpone(r.ctx, time.Minute))
+		r.restart()
+		const first = "commitlog/00000000000000000000"
+		disk.Fail(crashfs.OpOpen, first, syscall.EMFILE)
+		r.pass(time.Minute)
+		r.ok(r.queue.Close(r.ctx))
+		r.openQueue(topic, group)
+		disk.Fail(crashfs.OpOpen, first, nil)
+		r.pass(0)
+		r.expect("a", 1)
 	})
 }

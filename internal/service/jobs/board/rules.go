@@ -125,6 +125,7 @@ func (b *Board) Keep(j *Job, now int64) {
 		b.Schedule(j, Due, now+retryPause)
 	} else {
 		b.Wait(j)
+		j.EndReceipt(-1) // or a postponed job would seem to wait behind a key
 	}
 }
 
