@@ -240,15 +240,18 @@ func (w *world) cancelWith(c *crew, j *job, cancel func() error) {
 	_, mustNot := w.isKnown(c, j)
 	err := cancel()
 	w.say("%s: Cancel #%d: %v", c.name, j.Flag, err)
+	isMissing := errors.Is(err, rocketstore.ErrNotFound)
+	if !isMissing { // retention may take its message at once
+		c.mayCancel(j)
+	}
 	w.observe()
-	if errors.Is(err, rocketstore.ErrNotFound) {
+	if isMissing {
 		if must, _ := w.isKnown(c, j); must {
 			fail("Cancel does not find the job #%d of %s", j.Flag, c.name)
 		}
 		return
 	}
 	cancelled := w.ok("Cancel", err)
-	c.mayCancel(j)
 	switch must, _ := w.isKnown(c, j); {
 	case !cancelled, j.excused, w.mayLackRoomForHistory(j): // another record may have the job's number, or lack its id
 	case mustNot:

@@ -283,8 +283,9 @@ func (m *model) dropJobs(r *record, forced, uncopied bool) {
 // checkProtected fails if retention takes a message that a protected group has yet to read. The workers demand the other jobs.
 func (m *model) checkProtected(r *record) {
 	for _, c := range m.crews {
-		_, mayBeLeased := c.queue.(*leasingQueue) // the model has yet to learn of the answer
-		if !c.protected || !c.selects(r) || m.hides(r) || mayBeLeased {
+		_, isLeasing := c.queue.(*leasingQueue)
+		mayBeHandedOut := isLeasing || c.receiving // the model has yet to learn of that
+		if !c.protected || !c.selects(r) || m.hides(r) || mayBeHandedOut {
 			continue
 		}
 		j := c.job(r)
