@@ -45,3 +45,19 @@ func TestQueueOpensAfterAPostponedJobCouldNotBeCopied(t *testing.T) {
 		r.expect("a", 1)
 	})
 }
+
+func TestKeptMessageOfADeletedGroupHoldsNoName(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start()
+		old := r.putJob("old", workqueue.PutOptions{Name: "n"})
+		r.ok(r.expect("old", 1).Retry(r.ctx, time.Hour))
+		r.pass(0)
+		r.expireAll()
+		require.Empty(r, r.bodies(topic))
+		r.ok(r.store.ConsumerGroup(group).Delete(r.ctx))
+		r.openQueue(topic, group)
+		r.putJob("new", workqueue.PutOptions{Name: "n"})
+		r.requireState(old, workqueue.Finished)
+		require.Equal(r, []string{"new"}, r.drain())
+	})
+}

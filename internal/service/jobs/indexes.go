@@ -121,10 +121,21 @@ func (g *Group) CopiesOf(id jobid.ID) (found []board.Position, _ error) {
 	return found, nil
 }
 
+// IsUnfinished is [board.Queue.IsUnfinished] without the messages that the group will pass over, because they are only kept for a
+// job that it does not have. The caller holds mu.
+func (g *Group) IsUnfinished(gq *board.Queue, at int64) bool {
+	isUnread := gq.Jobs[at] == nil && gq.From == pops.FromTopic
+	if isUnread && gq.Next >= gq.PendingBefore {
+		first, _ := g.Store.Visible(g.Store.Reader().Queue(gq.Topic, gq.ID))
+		return at >= first && gq.IsUnfinished(at)
+	}
+	return gq.IsUnfinished(at)
+}
+
 // readUnfinished reads a record of the group, or returns nil if that is finished or gone. The caller holds mu.
 func (g *Group) readUnfinished(at board.Position) (*Stored, error) {
 	gq := g.ByKey[at.QueueKey]
-	if !gq.IsUnfinished(at.Offset) || at.Offset < g.removedIn(gq).floor {
+	if !g.IsUnfinished(gq, at.Offset) || at.Offset < g.removedIn(gq).floor {
 		return nil, nil
 	}
 	read := new(Stored)

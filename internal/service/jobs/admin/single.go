@@ -190,7 +190,7 @@ func originalOf(g *jobs.Group, id jobid.ID) (_ board.Position, ok bool) {
 		return board.Position{}, false
 	}
 	gq := g.QueueAt(pops.QueueKey{From: pops.FromTopic, ID: id.QueueID})
-	return board.Position{QueueKey: gq.QueueKey, Offset: id.Offset}, gq.IsUnfinished(id.Offset)
+	return board.Position{QueueKey: gq.QueueKey, Offset: id.Offset}, g.IsUnfinished(gq, id.Offset)
 }
 
 // findOthers adds the records of a job that lie in no queue of its group. The view has the other parts of the group.
