@@ -170,12 +170,18 @@ func (r *repeat) plan(ctx context.Context, justEnded bool) (ID, error) {
 		if last.checksum != r.checksum() || r.next(last.from).UnixMilli() != run.Due.UnixMilli() {
 			return r.put(ctx, last.from, now, true)
 		}
-	case last == nil || !r.next(last.upTo).After(now): // this run makes up for the times since
+	case last == nil || r.hasTimeBetween(last.upTo, now): // this run makes up for the times since
 		b := r.queue.store.NewBatch()
 		r.save(b, now, now)
 		_, err = b.Commit(ctx)
 	}
 	return run.ID, err
+}
+
+// hasTimeBetween reports whether the schedule has a time after from, and not after to.
+func (r *repeat) hasTimeBetween(from, to time.Time) bool {
+	next := r.next(from)
+	return !next.IsZero() && !next.After(to)
 }
 
 // lookUp returns the unfinished job of the name, and the value of the last run. Either may be nil.

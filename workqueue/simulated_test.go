@@ -61,3 +61,23 @@ func TestKeptMessageOfADeletedGroupHoldsNoName(t *testing.T) {
 		require.Equal(r, []string{"new"}, r.drain())
 	})
 }
+
+func TestLastRunOfAScheduleComesOnceAlthoughTheClockGoesBack(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start()
+		last := r.in(time.Hour)
+		once := scheduleFunc(func(t time.Time) time.Time {
+			if t.Before(last) {
+				return last
+			}
+			return time.Time{}
+		})
+		r.ok(r.queue.Repeat(r.ctx, "report", once, bodyOf("run")))
+		r.pass(time.Hour)
+		r.pass(-time.Hour)
+		r.ok(r.queue.Repeat(r.ctx, "report", once, bodyOf("run")))
+		require.Equal(r, []string{"run"}, r.drain())
+		r.pass(0)
+		r.finished()
+	})
+}
