@@ -81,3 +81,18 @@ func TestLastRunOfAScheduleComesOnceAlthoughTheClockGoesBack(t *testing.T) {
 		r.finished()
 	})
 }
+
+func TestQueueOpensAfterAFollowerHasExpired(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.MayExpire, r.rules.Invisible, r.forces = true, time.Hour, true
+		r.start()
+		r.putJob("old", workqueue.PutOptions{Name: "n"})
+		r.expect("old", 1)
+		r.putJob("new", workqueue.PutOptions{Name: "n", Replace: true})
+		require.Empty(r, r.receive(1))
+		r.pass(0)
+		r.ok(r.queue.Close(r.ctx))
+		r.expireAll()
+		r.openQueue(topic, group)
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"maps"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
 	"github.com/rocketstore/rocketstore/internal/state/jobid"
@@ -218,8 +219,11 @@ func (r *round) followsReplaced(j *board.Job, d *Delivery) bool {
 }
 
 // mayBeFollower reports whether a job without an order key has a name. It may then have waited for a replaced job, which shows no
-// order. The caller holds mu.
+// order. Nor does a job whose record is gone. The caller holds mu.
 func (g *Group) mayBeFollower(j *board.Job) bool {
 	var read Stored
-	return g.readJob(j, &read) == nil && read.NameIn(g.Name) != "" && read.Message.OrderKey() == ""
+	if err := g.readJob(j, &read); err != nil {
+		return reader.IsGone(err)
+	}
+	return read.NameIn(g.Name) != "" && read.Message.OrderKey() == ""
 }
