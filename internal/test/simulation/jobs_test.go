@@ -291,7 +291,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		stopping = w.ctx
 	}
 	recording := w.recording
-	if j.replaced != 0 { // the log has it as finished already
+	if j.replaced != 0 { // the log has it as finished already, and may have lost its message
 		recording = func(_ string, call func() error) error { return call() }
 	}
 	var err error
@@ -314,7 +314,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	case way == "Extend":
 		err = recording(way, func() error { return h.Extend(w.ctx, d) })
 	case way == "Reject":
-		err = w.recording(way, func() error { return h.Reject(w.ctx) })
+		err = recording(way, func() error { return h.Reject(w.ctx) })
 	}
 	w.say("%s: %s #%d, %v: %v", c.name, way, j.Flag, d, err)
 	switch expired := errors.Is(err, workqueue.ErrExpired); {

@@ -66,7 +66,7 @@ var jobNames, runName = []string{"a", "a", "b c", "ü"}, "tick"
 func (w *world) drawNamed(n jobName) *sent {
 	m := w.drawMessageTo(plain, pick(w, queues[0], queues[3]))
 	m.set(message.PropertyTags, "a")
-	m.naming = &naming{jobName: n, PutOptions: workqueue.PutOptions{Name: n.text, Replace: n.text != "" && w.oneIn(2)}}
+	m.naming = &naming{jobName: n, Name: n.text, Replace: n.text != "" && w.oneIn(2)}
 	if w.oneIn(3) {
 		m.kind, m.due = timed, w.now()+1+w.rng.Int64N(pick(w, time.Second, 20*time.Second, 40*day).Milliseconds())
 		m.naming.At = time.UnixMilli(m.due)
