@@ -160,7 +160,7 @@ func (m *model) acceptRedriven(c *crew, j *job, r *record) {
 // runBatch returns the batch for records that Repeat or StopRepeating has written, or nil.
 func (m *model) runBatch(records []*record) *batch {
 	b := &batch{values: entriesOf(records...)}
-	if len(b.values) != 1 || !strings.HasPrefix(b.values[0].Name, "workqueue.Repeat ") {
+	if len(b.values) != 1 || !strings.HasPrefix(b.values[0].Name, "repeating-job ") {
 		return nil
 	}
 	for _, r := range records {

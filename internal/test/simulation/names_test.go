@@ -345,7 +345,7 @@ func (w *world) repeat() {
 	}
 	w.settle()
 	c, m := n.crew, n.crew.run
-	value := w.model.lastValues()[strings.Join([]string{"workqueue.Repeat", jobTopic, c.name, runName}, " ")]
+	value := w.model.lastValues()[strings.Join([]string{"repeating-job", jobTopic, c.name, runName}, " ")]
 	isNew := m == nil || value.Kind != catalog.SetValue || w.model.skipped || w.oneIn(2)
 	if isNew {
 		m = w.newMessage(plain, queues[0])
