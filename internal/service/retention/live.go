@@ -215,8 +215,10 @@ func (s *survey) liveBefore(end, cutoff int64) (*liveSet, error) {
 		}
 	}
 	for name, live := range set.queues {
-		if k, ok := s.engine.Reader.KeptOf(set.byName[name]); ok && live.First < k.End() {
-			live.First = max(live.First, k.First) // what consumers have lost does not return
+		q := set.byName[name]
+		if k, ok := s.engine.Reader.KeptOf(q); ok && live.First < k.End() {
+			// What consumers have lost does not return. They have not lost what an interrupted pass has left in the log.
+			live.First = max(live.First, k.Lower(s.engine.Reader.FirstInLog(q)))
 		}
 		set.queues[name] = kept.Live{First: live.First, Spans: kept.Merge(live.Spans)}
 	}

@@ -252,6 +252,7 @@ var passMeetings = map[uint64]string{
 	842: "many small kept files, whose blocks count for MaxDisk",
 
 	1772:  "MaxAge trims a uniform log, and the disk fills",
+	45457: "a pass is killed after its list, and the next one must keep what that list has hidden",
 	49127: "a uniform log has a half empty segment, and the disk fills",
 }
 
