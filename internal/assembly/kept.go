@@ -71,6 +71,21 @@ func (s *opener) refuseKeptWithoutLog() error {
 	}
 }
 
+// unlistLog takes the records off the kept list that an interrupted pass has left in the log too. They would survive a cut at a
+// physical offset.
+func (s *Store) unlistLog(cut int64) error {
+	if s.kept.List().Boundary <= cut {
+		return nil
+	}
+	start, _ := s.log.Bounds()
+	list, err := s.kept.Before(start)
+	if err == nil {
+		err = s.kept.Commit(list)
+	}
+	_, failure := s.kept.Tidy()
+	return errors.Join(err, failure)
+}
+
 // resumeKeptQueues makes each queue continue after its kept messages, even if it has lost its own files.
 //
 // Files that end before those messages go, because readers would look there for the rest. A snapshot has such files if a pass

@@ -18,6 +18,12 @@ import (
 
 // loadEnds makes the queues continue where the table says, and their files show that.
 func (s *opener) loadEnds() error {
+	mayBeCut := s.Mode() == Writer || s.Mode() == Tool && s.report.TruncatedAt >= 0 // a copy may get its kept files before its log
+	if mayBeCut && s.report.LogEnd > 0 {
+		if err := s.unlistLog(s.report.LogEnd); err != nil {
+			return err
+		}
+	}
 	if err := s.resumeKeptQueues(); err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func (c *truncation) run(ctx context.Context) error {
 	if err := c.endCopies(ctx); err != nil {
 		return err
 	}
-	if err := c.unlistLog(); err != nil {
+	if err := c.unlistLog(c.offset); err != nil {
 		return err
 	}
 	for _, was := range c.plan.Undeleted() {
@@ -123,20 +123,6 @@ func (c *truncation) endCopies(ctx context.Context) error {
 		return fmt.Errorf("nothing was changed, because a snapshot or the backup still reads; try again later: %w", err)
 	}
 	return nil
-}
-
-// unlistLog takes the records off the kept list that an interrupted pass has left in the log too. They would survive the cut.
-func (c *truncation) unlistLog() error {
-	if c.kept.List().Boundary <= c.offset {
-		return nil
-	}
-	start, _ := c.log.Bounds()
-	list, err := c.kept.Before(start)
-	if err == nil {
-		err = c.kept.Commit(list)
-	}
-	_, failure := c.kept.Tidy()
-	return errors.Join(err, failure)
 }
 
 // keepBatchWhole refuses an offset inside a batch, or moves it from the first message to the head.

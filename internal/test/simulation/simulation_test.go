@@ -251,6 +251,7 @@ var passMeetings = map[uint64]string{
 	907: "a queue has lost its files, and its kept records stay only for a service",
 	842: "many small kept files, whose blocks count for MaxDisk",
 
+	1637:  "recovery cuts the log before the boundary of an interrupted pass",
 	1772:  "MaxAge trims a uniform log, and the disk fills",
 	45457: "a pass is killed after its list, and the next one must keep what that list has hidden",
 	49127: "a uniform log has a half empty segment, and the disk fills",
