@@ -460,7 +460,8 @@ func (s *Service) recall(q *Queue, g *Group) error {
 	order, orderErr := s.Tables.ChooseOrder(q.wish(), q.Order(), func() bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		return slices.ContainsFunc(g.SelectJobs((*board.Job).IsBehindKey), func(j *board.Job) bool { return !g.mayBeFollower(j) })
+		showsOrder := func(j *board.Job) bool { return !g.mayBeFollower(j) }
+		return g.HasReady() && slices.ContainsFunc(g.SelectJobs((*board.Job).IsBehindKey), showsOrder)
 	})
 	q.order.Store(uint32(order))
 	attempts, attemptsErr := s.Tables.ChooseAttempts(q.wish())

@@ -110,9 +110,12 @@ func (s *State) FindDamagedTimers(ctx context.Context, src Source, index *timeri
 		if ctx.Err() != nil {
 			break
 		}
+		if index.IsRevive(at) { // a Reader has read it
+			continue
+		}
 		u, err := src.Unit(names.TimerTopic, 0, at)
 		mayBePoint := !u.Valid() || hasTag(u, revive.TagCheckPoint)
-		if err == nil && mayBePoint && index.Waits(at) && !index.IsRevive(at) {
+		if err == nil && mayBePoint && index.Waits(at) {
 			_, err = src.Record(names.TimerTopic, 0, at)
 		}
 		if errors.Is(err, mappedfile.ErrCorrupt) {

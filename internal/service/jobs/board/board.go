@@ -294,6 +294,11 @@ func (b *Board) HasJobs() bool {
 	return slices.ContainsFunc(b.Queues, func(gq *Queue) bool { return len(gq.Jobs) > 0 })
 }
 
+// HasReady reports whether a job without a line waits. In a closed group, no job has a line.
+func (b *Board) HasReady() bool {
+	return slices.ContainsFunc(b.Queues, func(gq *Queue) bool { return gq.FirstReady() != nil })
+}
+
 // AllJobs returns the jobs by queue and offset.
 func (b *Board) AllJobs() []*Job { return b.SelectJobs(func(*Job) bool { return true }) }
 

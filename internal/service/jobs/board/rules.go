@@ -181,7 +181,11 @@ const retryPause = 1000
 // Open makes the jobs follow an order and a limit of attempts. It returns how many jobs the log shows as waiting behind their keys.
 func (b *Board) Open(o Order, maxAttempts func() int) (behindKeys int) {
 	b.Order, b.maxAttempts = o, maxAttempts
-	jobs := b.SelectJobs(func(j *Job) bool { return o != Unordered || j.State == Waiting || j.State == Due })
+	isDue := func(j *Job) bool { return j.State == Due }
+	if o == Unordered && !b.HasReady() && !slices.ContainsFunc(b.Timeline, isDue) { // spares a slow walk over the maps
+		return 0
+	}
+	jobs := b.SelectJobs(func(j *Job) bool { return o != Unordered || j.State == Waiting || isDue(j) })
 	if o != Unordered {
 		b.Unlined = append(b.Unlined, jobs...)
 	}
