@@ -167,7 +167,11 @@ func (r *repeat) plan(ctx context.Context, justEnded bool) (ID, error) {
 	case run == nil:
 		return r.put(ctx, now, now, false)
 	case isScheduled:
-		if last.checksum != r.checksum() || r.next(last.from).UnixMilli() != run.Due.UnixMilli() {
+		hasNewSchedule := r.next(last.from).UnixMilli() != run.Due.UnixMilli()
+		if hasNewSchedule && last.from.After(now) { // a cancelled run of the old schedule must not put the new one off
+			last.from = now
+		}
+		if hasNewSchedule || last.checksum != r.checksum() {
 			return r.put(ctx, last.from, now, true)
 		}
 	case last == nil || r.hasTimeBetween(last.upTo, now): // this run makes up for the times since

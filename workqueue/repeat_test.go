@@ -108,6 +108,8 @@ func TestChangedScheduleOrMessageReplacesTheNextRun(t *testing.T) {
 		r.ok(tagged.SetTag("new"))
 		r.ok(r.queue.Repeat(r.ctx, "report", afterTwoHours, tagged))
 		require.Equal(r, "new", r.requireNextRun(2).Message.Tag())
+		r.ok(r.queue.Cancel(r.ctx, r.requireNextRun(2).ID))
+		r.requireNextRun(4)
 		r.repeatHourly()
 		r.requireNextRun(1)
 	})

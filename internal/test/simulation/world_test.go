@@ -103,7 +103,8 @@ func newWorld(seed uint64, log io.Writer) *world {
 		w.model.crews[0].Ordered, w.model.crews[0].OrderByKey = false, true
 	}
 	w.model.crews[0].MayExpire = letsJobsExpire(seed)
-	if c := w.model.crews[0]; usesNames(seed) && seed%43 > 6 {
+	if usesNames(seed) && seed%43 > 6 {
+		c := w.model.crews[0]
 		c.DeadLetters = lettersPrefix + c.name
 	}
 	for _, c := range w.model.crews {
