@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -171,7 +172,8 @@ func (s *Store) set(m *message.Message, name, value string) {
 
 // put stores a message that goes into a queue of topic.
 func (s *Store) put(store *rocketstore.Store, topic string, m *message.Message) rocketstore.PutResult {
-	r, err := store.Put(s.tb.Context(), m)
+	stored, err := (*assembly.Store)(store).Put(s.tb.Context(), m, assembly.Fresh) // its result has the queue offset of a waiting record too
+	r := rocketstore.PutResult(stored)
 	require.NoError(s.tb, err)
 	s.Messages = append(s.Messages, Message{topic, r.QueueOffset, string(m.Body), r.PhysicalOffset})
 	if m.Property(message.PropertyMultiDispatch) != "" {
