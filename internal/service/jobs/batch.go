@@ -25,9 +25,12 @@ type Part struct {
 
 func (a *Part) part() *Part { return a }
 
+// partHolder embeds a Part.
+type partHolder interface{ part() *Part }
+
 // Batch is a batch of the root package.
 type Batch interface {
-	part() *Part
+	partHolder
 	Put(*message.Message)
 }
 
