@@ -46,6 +46,7 @@ func workerStore(t *testing.T) string {
 	return golden.TempDir(t)
 }
 
+// putKeys puts a job for each key, and returns when all of them are in their queue.
 func putKeys(t *testing.T, s *rocketstore.Store, keys string) {
 	for key := range strings.FieldsSeq(keys) {
 		m := &message.Message{Topic: "T"}
@@ -53,6 +54,8 @@ func putKeys(t *testing.T, s *rocketstore.Store, keys string) {
 		_, err := s.Put(t.Context(), m)
 		require.NoError(t, err)
 	}
+	_, end := s.Bounds()
+	require.NoError(t, s.WaitDispatched(t.Context(), end))
 }
 
 func failFirstJob(t *testing.T) func(*rocketstore.Store, *workqueue.Queue) {
