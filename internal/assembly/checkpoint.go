@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -40,9 +39,9 @@ type checkpointer struct {
 	mu      sync.Mutex          // held during a checkpoint
 	last    recovery.Checkpoint // content of the file, unless that is blank
 	counter ends.Counter
-	units   int64           // in the marker
-	settled *int64          // for the marker
-	delays  map[int32]int64 // for the marker
+	units   int64                 // in the marker
+	settled *int64                // for the marker
+	delays  ownfile.DelayProgress // for the marker
 
 	file      sync.Mutex // held while the file is written; taken after mu
 	blank     bool       // the file claims nothing
@@ -116,7 +115,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 		claim.Physic = max(c.last.Physic, claim.Logics)
 	}
 	claim.Units = c.countUnits(offset)
-	staleMarker := claim.Units != c.units || !maps.Equal(delays, c.delays) // a copy may drop or learn of a queue without a record
+	staleMarker := claim.Units != c.units || !delays.Equal(c.delays) // a copy may drop or learn of a queue without a record
 	next := c.claims.Advance(derive.Checkpoint(c.last), claim)
 	written, err := c.writeFile(recovery.Checkpoint(next), resumed, staleMarker)
 	if !written {
@@ -145,9 +144,9 @@ func (s *Store) settledUpTo(offset int64) int64 {
 }
 
 // verifiedDelays returns the offsets of the delay levels for the marker. Those of a copy or a member may be ahead of its log.
-func (s *Store) verifiedDelays() map[int32]int64 {
+func (s *Store) verifiedDelays() ownfile.DelayProgress {
 	if s.Mode().isFed() {
-		return nil
+		return ownfile.DelayProgress{}
 	}
 	return s.delays.Verified()
 }
@@ -192,7 +191,7 @@ func (s *Store) saveMarker(h *derive.Positions) error {
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,
 	}
-	m.HasCatalog, m.Delays = s.hasCatalog(), s.checkpoints.delays
+	m.HasCatalog, m.DelayProgress = s.hasCatalog(), s.checkpoints.delays
 	if s.tx != nil {
 		m.StateSegmentSize, m.RedoSegmentSize = s.shape.stateSegment, s.shape.redoSegment
 	}

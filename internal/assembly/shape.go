@@ -89,7 +89,7 @@ func (s *opener) chooseShape() error {
 		s.opts.Retention.NoKeptFiles = true
 	}
 	s.shape.topicRules = s.opts.Guest && marker.HasTopicRules
-	s.delayHistory.Marker = marker.Delays
+	s.delayHistory.Marker = marker.DelayProgress
 	s.lastStop, s.shape.positions = marker.Clean, derive.PositionsOf(s.fsys, marker.Clean)
 	if s.shape.positions != nil && s.ignoreIndexMark {
 		s.shape.positions.Index = nil

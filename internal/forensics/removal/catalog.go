@@ -48,7 +48,8 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 	marker := d.Marker()
 	used := marker.HasCatalog ||
 		slices.ContainsFunc([]string{path.Join(derive.QueueDir, names.CatalogTopic), catalog.BaseFile, catalog.CacheFile}, d.Stored().Exists)
-	if !used && !mayHideCatalog(d, marker) {
+	list, _ := d.Kept() // a read of its records reports it; see ImpliedTrim for why it matters here
+	if !used && list.IsEmpty() && !mayHideCatalog(d, marker) {
 		return c, nil
 	}
 	r := &catalogReader{Catalog: c, report: report}

@@ -107,8 +107,8 @@ func newReview(ctx context.Context, d *read.Dir, src *read.Source, tables *progr
 	}
 	slices.Sort(v.QueueIDs)
 	marker := d.Marker()
-	v.Marker = marker.Delays
-	v.Closed = v.Marker != nil && d.Clean() && marker.Clean != nil && endsAt(ctx, d, marker.Clean.LogEnd)
+	v.Marker = marker.DelayProgress
+	v.Closed = marker.Delays != nil && d.Clean() && marker.Clean != nil && endsAt(ctx, d, marker.Clean.LogEnd)
 	v.TagsCode = func(id int32, at int64) int64 { return src.TagsCode(names.ScheduleTopic, id, at) }
 	v.Walk = func(from int64, visit func(*commitlog.Record, bool)) error {
 		damagedTo := int64(-1)

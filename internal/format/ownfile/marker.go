@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -30,8 +32,7 @@ type Marker struct {
 	Log               *LogPlaces `json:"log,omitempty"`         // nil if the commit log is inside the store
 	Clean             *CleanStop `json:"clean,omitempty"`       // nil if nothing is known about the last stop
 
-	// Delays has the offset of each delay level that has a queue, as of the last checkpoint. A copy and a member write none.
-	Delays map[int32]int64 `json:"delays,omitempty"`
+	DelayProgress
 
 	// Since55 means that RocketMQ 5.5 or later has written the store, or the source of its conversion.
 	Since55 bool `json:"since55,omitempty"`
@@ -51,6 +52,19 @@ type Marker struct {
 	// The lengths in bytes that were chosen for the files of compaction logs, or 0. Existing files may have the default lengths instead.
 	CompactionLogSize   int64 `json:"compactionLogSize,omitempty"`
 	CompactionQueueSize int64 `json:"compactionQueueSize,omitempty"`
+}
+
+// DelayProgress is how far the delay levels had come at the last checkpoint. A copy and a member write none.
+type DelayProgress struct {
+	// Delays has the offset of each level that has a queue.
+	Delays map[int32]int64 `json:"delays,omitempty"`
+	// Overtaken lists, in order, the levels that had delivered messages beyond their offsets.
+	Overtaken []int32 `json:"overtaken,omitempty"`
+}
+
+// Equal reports whether p and other say the same.
+func (p DelayProgress) Equal(other DelayProgress) bool {
+	return maps.Equal(p.Delays, other.Delays) && slices.Equal(p.Overtaken, other.Overtaken)
 }
 
 // LogPlaces lists the directories of a commit log outside the store.

@@ -3,9 +3,11 @@ package delay
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -50,14 +52,20 @@ func (s *Service) Verify(ctx context.Context) ([]delays.Difference, error) {
 	return found, err
 }
 
-// Verified returns the offsets for the store's marker: the present ones once they are verified, and until then the old ones.
-func (s *Service) Verified() map[int32]int64 {
+// Verified returns the progress for the store's marker: the present one once it is verified, and until then the old one.
+func (s *Service) Verified() ownfile.DelayProgress {
 	if !s.verified.Load() {
 		return s.opts.History.Marker
 	}
-	offsets := map[int32]int64{}
+	p := ownfile.DelayProgress{Delays: map[int32]int64{}}
 	for q := range s.store.Reader().Queues(names.ScheduleTopic) {
-		offsets[q.ID()+1] = s.store.Progress().Delay(int(q.ID()) + 1).Offset
+		number := q.ID() + 1
+		level := s.store.Progress().Delay(int(number))
+		p.Delays[number] = level.Offset
+		if len(level.After.Except) > 0 {
+			p.Overtaken = append(p.Overtaken, number)
+		}
 	}
-	return offsets
+	slices.Sort(p.Overtaken)
+	return p
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
@@ -45,7 +46,7 @@ type Review struct {
 type History struct {
 	// Marker has the offsets of the levels at the store's last checkpoint. A message that both it and the file call finished needs
 	// no copy: an import may have left that out.
-	Marker map[int32]int64
+	Marker ownfile.DelayProgress
 	// Closed means that the store wrote Marker at a clean stop, and that the log has not changed since.
 	Closed bool
 	// Lost means that the file had no level.
@@ -86,7 +87,7 @@ func (v *Review) Correct(ctx context.Context, tables *progress.Tables) (found []
 	for _, id := range v.QueueIDs {
 		l := LevelOf(v.Source, tables.Delay(int(id)+1))
 		first, end := l.bounds(v.Source)
-		start := max(first, min(l.First(), v.Marker[id+1]))
+		start := max(first, min(l.First(), v.Marker.Delays[id+1]))
 		if start >= end || id >= derive.MaxLevels {
 			continue
 		}
@@ -135,8 +136,10 @@ func (v *Review) Correct(ctx context.Context, tables *progress.Tables) (found []
 
 // isDoubtful reports whether the log must decide about a level. The messages before start are finished.
 func (v *Review) isDoubtful(ctx context.Context, l *Level, start int64) (bool, error) {
-	marked, known := v.Marker[int32(l.Number)]
+	marked, known := v.Marker.Delays[int32(l.Number)]
 	switch {
+	case slices.Contains(v.Marker.Overtaken, int32(l.Number)) && len(l.Except) == 0: // it was not in order, so one place says nothing
+		return true, nil
 	case known && v.Closed:
 		return marked != l.First(), nil
 	case v.Lost && (!known || marked > 0):
@@ -228,7 +231,7 @@ func (v *Review) readCopies(from int64, levels map[int]int64, tables *progress.T
 // merge decides about each message from start on. shown has finished the messages with copies, and no others.
 func (v *Review) merge(ctx context.Context, saved, shown *Level, start int64, damage lastDamage) (Level, Difference, error) {
 	_, end := saved.bounds(v.Source)
-	_, marked := v.Marker[int32(saved.Number)]
+	_, marked := v.Marker.Delays[int32(saved.Number)]
 	plausible := saved.Next <= end
 	l, d := Level{Number: saved.Number, Next: end}, Difference{Level: saved.Number}
 	for at := range saved.offsets(v.Source, start, end) {

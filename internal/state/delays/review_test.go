@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/ownfile"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -51,7 +52,7 @@ func (g *regularLog) review(h History) *Review {
 
 func TestARightProgressIsConfirmedWithFewReads(t *testing.T) {
 	const delivered = 1_000_000
-	for most, h := range map[int]History{0: {Marker: map[int32]int64{1: delivered}, Closed: true}, 60: {}} {
+	for most, h := range map[int]History{0: {Marker: ownfile.DelayProgress{Delays: map[int32]int64{1: delivered}}, Closed: true}, 60: {}} {
 		g, tables := &regularLog{sent: delivered + 500, delivered: delivered}, progress.New("", "")
 		tables.SetDelay(progress.Delay{Level: 1, Offset: delivered})
 		found, err := g.review(h).Correct(t.Context(), tables)

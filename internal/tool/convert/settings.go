@@ -49,7 +49,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 	marker := &ownfile.Marker{
 		Dialect: c.rules.Name, Since55: c.rules.IndexesTags, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
 		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: cmp.Or(c.opts.DelayLevels, c.marker.DelayLevels), Clean: &c.clean,
-		Delays: c.marker.Delays, FormatVersion: c.marker.FormatVersion, HasCatalog: c.marker.HasCatalog, KeepUnconsumed: c.marker.KeepUnconsumed, RefuseWhenFull: c.marker.RefuseWhenFull,
+		DelayProgress: c.marker.DelayProgress, FormatVersion: c.marker.FormatVersion, HasCatalog: c.marker.HasCatalog, KeepUnconsumed: c.marker.KeepUnconsumed, RefuseWhenFull: c.marker.RefuseWhenFull,
 		RecordCRC: c.marker.RecordCRC, NoKeptFiles: c.marker.NoKeptFiles, HasTopicRules: c.marker.HasTopicRules,
 		TransactionEngine: c.marker.TransactionEngine, StateSegmentSize: c.marker.StateSegmentSize, RedoSegmentSize: c.marker.RedoSegmentSize,
 		CompactionLogSize: c.marker.CompactionLogSize, CompactionQueueSize: c.marker.CompactionQueueSize,
