@@ -365,23 +365,27 @@ func (m *model) copiesOf(c *crew, j *job) (all []*record) {
 	return all
 }
 
-// undoJobs records that a cut cannot bring back a job whose records are all deleted or cut.
-// The first half of a broken batch may repeat jobs.
-func (m *model) undoJobs(from int64) {
+// undoJobs records that a cut cannot bring back a job whose records are all deleted or cut. If the plan has said so, neither
+// can it bring back one whose check point has expired. The first half of a broken batch may repeat jobs.
+func (m *model) undoJobs(from int64, gone []string) {
 	m.wasCut = true
 	if m.skipped && from <= m.searchedAt() { // the next search for skipped records meets the gaps of this cut
 		m.goBack()
 	}
 	for _, c := range m.crews {
+		isFound := func(r *record) bool {
+			lost := says(gone, "timers or jobs") && m.hasLostPoint(c, r, from)
+			return m.mayLeadTo(r, from) && !lost
+		}
 		for _, j := range c.jobs {
 			j.repeats = j.repeats || j.changedAt > from // an interrupted cut may have set the group back
 			for state := j; state != nil; state = state.earlier {
 				stays := func(r *record) bool {
-					return state.replayed <= r.PhysicalOffset && r.PhysicalOffset < from && m.mayLeadTo(r, from)
+					return state.replayed <= r.PhysicalOffset && r.PhysicalOffset < from && isFound(r)
 				}
 				// Another group may keep the message, but this one has passed it once the job has a copy.
 				wasCopied := slices.ContainsFunc(m.copiesOf(c, j), func(r *record) bool { return state.replayed <= r.PhysicalOffset && r.PhysicalOffset < from })
-				hasMessage := m.mayLeadTo(j.record, from) && !wasCopied
+				hasMessage := isFound(j.record) && !wasCopied
 				state.dropped = state.dropped || !hasMessage && !slices.ContainsFunc(m.copiesOf(c, j), stays)
 			}
 		}
@@ -414,10 +418,28 @@ func (m *model) searchedAt() int64 {
 // hasPoint reports whether a check point before a physical offset lists a record.
 func (m *model) hasPoint(r *record, before int64) bool {
 	return slices.ContainsFunc(m.log, func(stored *record) bool {
-		if stored.PhysicalOffset >= before || !m.has(stored) || !isTimer(stored) || !isJobRecord(stored) {
-			return false
-		}
-		p := must(revive.Decode(string(message.Lookup(stored.Properties, message.PropertyTags)), stored.Body))
-		return p.CheckPoint && p.Topic == string(r.Topic) && p.QueueID == r.QueueID && slices.Contains(p.Offsets, r.QueueOffset)
+		return stored.PhysicalOffset < before && m.has(stored) && listingGroup(stored, r) != ""
 	})
+}
+
+// hasLostPoint reports whether a group's last check point for a record before a physical offset has expired.
+func (m *model) hasLostPoint(c *crew, r *record, before int64) bool {
+	for _, stored := range slices.Backward(m.log) {
+		if stored.PhysicalOffset < before && listingGroup(stored, r) == c.name {
+			return !m.has(stored)
+		}
+	}
+	return false
+}
+
+// listingGroup returns the group of a check point that lists a record, or "" if stored is anything else.
+func listingGroup(stored, r *record) string {
+	if !isTimer(stored) || !isJobRecord(stored) {
+		return ""
+	}
+	p := must(revive.Decode(string(message.Lookup(stored.Properties, message.PropertyTags)), stored.Body))
+	if p.CheckPoint && p.Topic == string(r.Topic) && p.QueueID == r.QueueID && slices.Contains(p.Offsets, r.QueueOffset) {
+		return p.Group
+	}
+	return ""
 }

@@ -235,7 +235,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for _, meetings := range []map[uint64]string{passMeetings, rareMeetings, earlyMeetings} {
+	for _, meetings := range []map[uint64]string{nameMeetings, passMeetings, rareMeetings, earlyMeetings} {
 		for seed, meeting := range meetings {
 			if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 				t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
@@ -244,7 +244,15 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	}
 }
 
-// passMeetings takes the seed of each new finding.
+// nameMeetings takes the seed of each new finding.
+var nameMeetings = map[uint64]string{
+	1684:  "the progress of a delay level is lost while its first message is postponed",
+	10414: "a cut takes the delivery of an expired check point, whose message is kept",
+	45454: "the same as 1684, after a power cut",
+	46703: "the export of a kept message that its light queue has lost, in a store without a catalog",
+}
+
+// passMeetings holds seeds whose histories lack nameOperations. Add none: an entry here changes what a seed draws.
 var passMeetings = map[uint64]string{
 	443: "the marks of a work queue are kept, and the deletion of their topic leaves the log",
 	668: "the same, and the group has no offset in that queue",
