@@ -102,6 +102,11 @@ type Need struct {
 	kept.Span
 	Each   Counts // what one of them stands for
 	Served bool   // the holder reads them as a consumer does, so all later ones stay too
+	OfJobs bool   // they hold the state of jobs, which count elsewhere
+}
+
+func (n Need) isContinuedBy(next Need) bool {
+	return n.To == next.From && n.Each == next.Each && n.Served == next.Served && n.OfJobs == next.OfJobs
 }
 
 // Unfinished is a range of messages that a group has yet to finish, although its offset in their topic may have passed them.
@@ -127,7 +132,7 @@ func (l *Live) Add(q *consumequeue.Queue, n Need) {
 		l.Needs = map[*consumequeue.Queue][]Need{}
 	}
 	needs := l.Needs[q]
-	if last := len(needs) - 1; last >= 0 && needs[last].To == n.From && needs[last].Each == n.Each && needs[last].Served == n.Served {
+	if last := len(needs) - 1; last >= 0 && needs[last].isContinuedBy(n) {
 		needs[last].To = n.To
 		return
 	}

@@ -74,11 +74,11 @@ func (s *Service) Name(ctx context.Context, d service.Deletion, live *service.Li
 	}
 	timersMayMove := s.passing.Load() && !s.Hold
 	for _, r := range found.Records(timersMayMove) {
-		add(r, service.Need{})
+		add(r, service.Need{OfJobs: true})
 	}
 	for gq, j := range found.State.Open() { // a worker may have finished it, but a crash would take that back
 		if !s.MayExpire(gq.Key) {
-			add(pops.Range{Topic: gq.StoredTopic(), ID: gq.ID, From: j.Offset, To: j.Offset + 1}, service.Need{})
+			add(pops.Range{Topic: gq.StoredTopic(), ID: gq.ID, From: j.Offset, To: j.Offset + 1}, service.Need{OfJobs: true})
 		}
 	}
 	for _, g := range groups {

@@ -294,6 +294,20 @@ func (s *survey) pending(from, to int64) (n service.Counts) {
 	return n
 }
 
+// hasStateOfJobs reports whether records between two physical offsets are needed for jobs whose messages may lie elsewhere.
+func (s *survey) hasStateOfJobs(from, to int64) bool {
+	if from >= to {
+		return false
+	}
+	for q, needs := range s.live.Needs {
+		first, end := s.offsetsWithin(q, from, to)
+		if slices.ContainsFunc(needs, func(n service.Need) bool { return n.OfJobs && max(n.From, first) < min(n.To, end) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // pinned is pending for the pins alone.
 func (s *survey) pinned(from, to int64) (n service.Counts) {
 	for _, pin := range s.live.Pins {

@@ -328,6 +328,9 @@ func (p *plan) explain(run *expiry, wanted int64, failure error) {
 		wanted = max(wanted, p.held)
 	}
 	run.Kept = p.pending(start, wanted)
+	if run.Kept == (service.Counts{}) && p.hasStateOfJobs(start, wanted) {
+		run.Kept.Jobs = 1 // at least
+	}
 	if p.unreadAt < wanted && start < wanted {
 		run.KeptFor, run.keptForGroup = p.unreadBy, true
 	}

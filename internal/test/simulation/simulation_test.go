@@ -248,6 +248,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 var nameMeetings = map[uint64]string{
 	1684:  "the progress of a delay level is lost while its first message is postponed",
 	10414: "a cut takes the delivery of an expired check point, whose message is kept",
+	10538: "a due segment stays for the check points of jobs, and has none of their messages",
 	45454: "the same as 1684, after a power cut",
 	46703: "the export of a kept message that its light queue has lost, in a store without a catalog",
 }
