@@ -90,14 +90,7 @@ func (g *Group) ScheduledAs(ctx context.Context, name string) (*Timer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if at < 0 {
-		return nil, g.AwaitQueued(ctx, arrivedBy)
-	}
-	t, err := g.ReadTimer(ctx, at)
-	if t == nil || t.NameIn(g.Name) != name {
-		return nil, err
-	}
-	return t, nil
+	return g.foundTimer(ctx, at, arrivedBy, func(t *Timer) bool { return t.NameIn(g.Name) == name })
 }
 
 // Holder is the unfinished record of a name in a group's queues.
@@ -184,9 +177,7 @@ func (e *Edit) takeName(p *Put, h Holder) error {
 		e.CancelUnread(gq, h.Offset)
 	case j.Condition == board.Replaced:
 	case j.IsWithWorker(g.Store.Now()):
-		e.Leave(j)
-		e.MarkCancelled(gq, j.Offset, 1)
-		e.Claim(j, func() { g.Replace(j, p.Name) })
+		e.cancelInLog(j, func() { g.Replace(j, p.Name) })
 	default:
 		return e.Cancel(j)
 	}

@@ -127,9 +127,7 @@ func (e *Edit) Cancel(j *board.Job) error {
 			return err
 		}
 	}
-	e.Leave(j)
-	e.MarkCancelled(j.Queue, j.Offset, 1)
-	e.Claim(j, func() {
+	e.cancelInLog(j, func() {
 		j.InterruptHandler(ErrCancelled)
 		if isWithWorker && j.Line != nil {
 			g.Cancel(j, deadline)
@@ -138,6 +136,13 @@ func (e *Edit) Cancel(j *board.Job) error {
 		}
 	})
 	return nil
+}
+
+// cancelInLog records that a job is cancelled. Once that is stored, then changes the memory.
+func (e *Edit) cancelInLog(j *board.Job, then func()) {
+	e.Leave(j)
+	e.MarkCancelled(j.Queue, j.Offset, 1)
+	e.Claim(j, then)
 }
 
 // MarkCancelled lets the tools tell a cancelled job from an acknowledged one.

@@ -67,11 +67,17 @@ func (g *Group) ScheduledWith(ctx context.Context, id jobid.ID) (*Timer, error) 
 	if err != nil {
 		return nil, err
 	}
+	return g.foundTimer(ctx, at, arrivedBy, func(t *Timer) bool { return t.Origin.Timed == id })
+}
+
+// foundTimer returns the timer that a search of [Timers] has found, if it is the wanted one. If there was none, the job may just have
+// arrived, so foundTimer waits until the queues have it.
+func (g *Group) foundTimer(ctx context.Context, at, arrivedBy int64, isWanted func(*Timer) bool) (*Timer, error) {
 	if at < 0 {
 		return nil, g.AwaitQueued(ctx, arrivedBy)
 	}
 	t, err := g.ReadTimer(ctx, at)
-	if t == nil || t.Origin.Timed != id {
+	if t == nil || !isWanted(t) {
 		return nil, err
 	}
 	return t, nil

@@ -61,15 +61,13 @@ func findScheduled(ctx context.Context, q *jobs.Queue, id jobid.ID) (*jobs.Group
 	if !id.IsTimed() {
 		return nil, nil, nil
 	}
-	g, err := q.Current(ctx)
-	if err == nil {
-		err = q.WaitPuts(ctx)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	t, err := g.ScheduledWith(ctx, id)
-	return g, t, err
+	s := &question{queue: q}
+	var t *jobs.Timer
+	_, err := s.ask(ctx, func() (_ *Listed, err error) {
+		t, err = s.ScheduledWith(ctx, id)
+		return nil, err
+	})
+	return s.Group, t, err
 }
 
 func cancelAll(j *jobs.Joint, e *jobs.Edit, w *whereabouts) error {

@@ -60,8 +60,9 @@ type Wish struct {
 	Attempts int
 	// ByPriority refuses a group that has an order.
 	ByPriority bool
-	MayExpire  bool   // unlike the others, each opening sets it anew
-	Letters    string // likewise; see backlog.LettersAttribute
+	// MayExpire and Letters replace what the group has, even if they are zero. For Letters, see backlog.LettersAttribute.
+	MayExpire bool
+	Letters   string
 }
 
 // Expiry says whether retention may take a group's jobs.
