@@ -135,7 +135,7 @@ func (g *Group) readJob(j *board.Job, to *Stored) error {
 	}
 	if err = g.readUnit(j.Queue.From, q, j.Offset, &u, to); err == nil {
 		learn(j, &u, &to.Message)
-		to.LastError = cmp.Or(g.LastErrors[j], to.LastError)
+		to.LastError = cmp.Or(j.LastError, to.LastError)
 	}
 	return err
 }

@@ -342,7 +342,7 @@ func (r *round) deliver(j *board.Job, d *Delivery) {
 	d.Attempt, d.Lease = j.Attempt(), r.leaseOn(r.queue, j)
 	d.source, d.since, d.deadline = j.Queue.From, j.Since, j.Deadline
 	d.unit.PhysicalOffset, d.unit.Size = j.Physical, j.Size
-	d.LastError = cmp.Or(r.LastErrors[j], d.LastError)
+	d.LastError = cmp.Or(j.LastError, d.LastError)
 	j.Taker = r.takerOfJobs()
 	if r.Holder != nil {
 		r.KeepRenewed(j)

@@ -43,7 +43,7 @@ func (e *Edit) followReplaced(j *board.Job, a board.AttemptRecord) {
 // RecordAgain stores the present attempt of a job whose marks a restart has ended.
 func (e *Edit) RecordAgain(j *board.Job) {
 	a := j.Until(j.Deadline)
-	a.LastError = e.Group.LastErrors[j]
+	a.LastError = j.LastError
 	e.Record(j, a)
 }
 
@@ -123,7 +123,7 @@ func (e *Edit) checkPointOf(j *board.Job, a board.AttemptRecord) revive.Record {
 	r := revive.Record{
 		Topic: j.Queue.Topic, Group: e.Group.Name, QueueID: j.Queue.ID, Time: max(j.Since, j.Queue.MinPop, e.issued),
 		CheckPoint: true, Tries: a.Tries, Failed: a.Waits != board.NoWait, Suspended: a.IsPostponed(),
-		Keyed: e.Group.HasOwnKey(j), LastError: cmp.Or(a.LastError, e.Group.LastErrors[j]),
+		Keyed: e.Group.HasOwnKey(j), LastError: cmp.Or(a.LastError, j.LastError),
 	}
 	for _, old := range j.Points {
 		r.Time = max(r.Time, old.Time+1)

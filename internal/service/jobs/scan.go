@@ -102,9 +102,6 @@ func (g *Group) adopt(from *pops.GroupQueue, jobs pops.JobList) error {
 		gq.MinPop, gq.MaxPop = from.LastPop+1, from.LastPop
 	}
 	gq.Jobs, g.Timeline = make(map[int64]*board.Job, jobs.Len()), slices.Grow(g.Timeline, jobs.Len())
-	if n := jobs.CountErrors(); n > 0 && g.LastErrors == nil {
-		g.LastErrors = make(map[*board.Job]string, n)
-	}
 	return jobs.Each(func(j *pops.Job) { g.adoptJob(gq, j) })
 }
 
@@ -112,9 +109,8 @@ func (g *Group) adoptJob(gq *board.Queue, found *pops.Job) {
 	at := found.Offset
 	j := g.Add(gq, at)
 	j.Physical, j.Size, j.Since, j.Deadline, j.Tries = max(0, found.Physical), found.Size, found.Since, found.Deadline, found.Tries
-	j.Points = found.Points
+	j.Points, j.LastError = found.Points, found.LastError
 	g.SetLogged(j, loggedOf(found))
-	g.SetLastError(j, found.LastError)
 	if found.Held {
 		if g.died == nil {
 			g.died = map[pops.Place]bool{}

@@ -39,7 +39,7 @@ func (g *Group) JobOf(j *board.Job) pops.Job {
 		a.Deadline = max(a.Deadline, g.Store.Now()+j.Taker.Invisible)
 	}
 	return pops.Job{
-		Offset: j.Offset, Since: j.Since, Deadline: a.Deadline, Tries: a.Tries, LastError: g.LastErrors[j],
+		Offset: j.Offset, Since: j.Since, Deadline: a.Deadline, Tries: a.Tries, LastError: j.LastError,
 		Recorded: board.Timed.Has(j.State), Failed: a.Waits != board.NoWait, Postponed: a.IsPostponed(), Marked: g.StaysInPlace(j) || j.Line != nil,
 		Keyed: g.HasOwnKey(j) && !g.StaysInPlace(j),
 	}

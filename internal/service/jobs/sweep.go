@@ -125,7 +125,7 @@ func (g *Group) validMarks() (marks []pops.Mark) {
 		}
 		for _, j := range gq.Loose {
 			a := j.Until(j.Deadline)
-			a.LastError = g.LastErrors[j.Job]
+			a.LastError = j.LastError
 			if j.Logged == board.Counted {
 				a.Deadline = 0
 			}

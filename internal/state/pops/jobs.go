@@ -51,16 +51,6 @@ func (gq *GroupQueue) countListed() (n int) {
 // Len returns the number of jobs. One with several check points counts for each.
 func (l JobList) Len() int { return len(l.signs) }
 
-// CountErrors returns about how many jobs have a LastError.
-func (l JobList) CountErrors() (n int) {
-	for _, s := range l.signs {
-		if s.checkPoint != nil && s.checkPoint.lastError != "" {
-			n++
-		}
-	}
-	return n
-}
-
 // Each visits the jobs by offset. Each is valid only during its visit.
 func (l JobList) Each(visit func(*Job)) error {
 	if len(l.signs) == 0 {

@@ -26,8 +26,7 @@ type Board struct {
 	Unlined    []*Job // of an ordered group: the jobs whose keys are not read yet
 	Unrecorded bool   // some finished jobs may still be open in the log
 
-	Renewed    map[*Job]struct{} // the jobs with a holder; it may list others
-	LastErrors map[*Job]string   // those that are newer than the records of their jobs
+	Renewed map[*Job]struct{} // the jobs with a holder; it may list others
 
 	successions successions
 	watches     map[Position]*watch

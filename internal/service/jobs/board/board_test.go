@@ -223,7 +223,7 @@ func TestALazyAcknowledgementKeepsItsKeyAndThenLeavesNothing(t *testing.T) {
 }
 
 func TestAJobTakesNoMoreThanItsSizeClass(t *testing.T) {
-	require.LessOrEqual(t, unsafe.Sizeof(Job{}), uintptr(128))
+	require.LessOrEqual(t, unsafe.Sizeof(Job{}), uintptr(144))
 }
 
 func FuzzParseRank(f *testing.F) {

@@ -89,6 +89,7 @@ type Job struct {
 	Points           []*pops.Point
 	Taker            *Taker // or nil
 	Line             *Line  // nil unless the job has a key
+	LastError        string // "" unless it is newer than the job's record
 
 	Place          int64  // with tie: its rank
 	tie            int32  // see rank

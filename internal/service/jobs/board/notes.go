@@ -2,7 +2,7 @@ package board
 
 import "github.com/rocketstore/rocketstore/internal/state/pops"
 
-// Few jobs have an error or a renewal. So the board keeps those in maps, which leaves a job small.
+// Few jobs have a renewal. So the board keeps those in a map, which leaves a job small.
 
 // Position is the place of a message in a group's queues.
 type Position struct {
@@ -16,21 +16,7 @@ func (j *Job) Position() Position { return Position{j.Queue.QueueKey, j.Offset} 
 // forgetJob drops the error of a job that has ended, and wakes those who wait for it.
 func (b *Board) forgetJob(j *Job) {
 	b.AnnounceEnd(j.Position())
-	delete(b.LastErrors, j)
-	if len(b.LastErrors) == 0 {
-		b.LastErrors = nil
-	}
-}
-
-// SetLastError keeps the text of a job's failure, unless that is empty.
-func (b *Board) SetLastError(j *Job, text string) {
-	if text == "" {
-		return
-	}
-	if b.LastErrors == nil {
-		b.LastErrors = map[*Job]string{}
-	}
-	b.LastErrors[j] = text
+	j.LastError = ""
 }
 
 // KeepRenewed has a job's deadline moved while its holder lives. That exists only in memory.

@@ -1,6 +1,7 @@
 package board
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -102,7 +103,7 @@ func (b *Board) ReviveOvertakers(origin *Queue) {
 // Follow makes a job agree with a stored attempt.
 func (b *Board) Follow(j *Job, a AttemptRecord) {
 	j.Tries = a.Tries
-	b.SetLastError(j, a.LastError)
+	j.LastError = cmp.Or(a.LastError, j.LastError)
 	if j.HasHandler() { // most handlers are done before this
 		b.KeepRenewed(j)
 	}

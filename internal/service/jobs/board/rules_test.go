@@ -72,7 +72,7 @@ func TestAFinishedJobLeavesNoNote(t *testing.T) {
 	tr := newTrial(t, 0)
 	j := tr.Add(tr.topic, 4)
 	tr.Start(j, 10)
-	tr.SetLastError(j, "no route")
+	j.LastError = "no route"
 	tr.Finish(j)
-	require.Nil(t, tr.LastErrors)
+	require.Empty(t, j.LastError)
 }
