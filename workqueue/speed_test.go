@@ -83,6 +83,22 @@ func BenchmarkReceiveAndAck(b *testing.B) {
 	}
 }
 
+func BenchmarkAckIn(b *testing.B) {
+	store := fill(b, b.N, 1024, inQueues(4))
+	q, result := work(b, store, workqueue.Options{}), &message.Message{Topic: "Results"}
+	b.ReportAllocs()
+	b.ResetTimer()
+	for range b.N {
+		jobs, err := q.Receive(b.Context(), 1)
+		require.NoError(b, err)
+		batch := store.NewBatch()
+		batch.Put(result)
+		jobs[0].AckIn(batch)
+		_, err = batch.Commit(b.Context())
+		require.NoError(b, err)
+	}
+}
+
 // Compare it with BenchmarkReceiveAndAck/1.
 func BenchmarkRun(b *testing.B) {
 	q := backlog(b, b.N, 1024)

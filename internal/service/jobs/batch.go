@@ -270,20 +270,22 @@ func (g *Group) holdersOf(named []*Put) (holders []Holder, replaces bool, err er
 
 // store adds the records of the edits and the timers, and commits the draft.
 func (c *commit) store(ctx context.Context) error {
-	sealAndCommit := func() error {
-		for _, e := range c.edits {
-			if err := e.seal(); err != nil {
-				return err
-			}
-		}
-		return c.draft.Commit(ctx)
-	}
+	d, edits := c.draft, c.edits // a closure over c would move it to the heap
 	if len(c.timers) == 0 {
-		return sealAndCommit()
+		return sealAndCommit(ctx, d, edits)
 	}
-	waited, err := c.Timers.CancelIn(ctx, c.draft, c.timers, sealAndCommit)
+	waited, err := c.Timers.CancelIn(ctx, d, c.timers, func() error { return sealAndCommit(ctx, d, edits) })
 	if err == nil && !waited { // the job has arrived since the search
 		return errRepeat
 	}
 	return err
+}
+
+func sealAndCommit(ctx context.Context, d *batches.Draft, edits []*Edit) error {
+	for _, e := range edits {
+		if err := e.seal(); err != nil {
+			return err
+		}
+	}
+	return d.Commit(ctx)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/format/codec"
@@ -70,6 +71,8 @@ var errMarks = errors.New("not a list of work queue marks")
 
 // AppendMarks appends the body of a record to b.
 func AppendMarks(b []byte, k Key, marks []Mark) []byte {
+	const usualMark = 24 // bytes
+	b = slices.Grow(b, len(k.Topic)+len(k.Name)+2+usualMark*len(marks))
 	b = append(append(b, k.Topic...), '@')
 	b = append(append(b, k.Name...), '\n')
 	for _, m := range marks {
