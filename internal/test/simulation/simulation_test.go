@@ -251,6 +251,8 @@ var nameMeetings = map[uint64]string{
 	10538: "a due segment stays for the check points of jobs, and has none of their messages",
 	45454: "the same as 1684, after a power cut",
 	46703: "the export of a kept message that its light queue has lost, in a store without a catalog",
+
+	133690: "an operator cancels a timed job under both of its ids",
 }
 
 // passMeetings holds seeds whose histories lack nameOperations. Add none: an entry here changes what a seed draws.

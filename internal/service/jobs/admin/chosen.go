@@ -100,7 +100,7 @@ func changeChosen(ctx context.Context, s *jobs.Service, k pops.Key, use reserve.
 type finder struct {
 	letters []backlog.Copy
 	pulled  map[pops.Place]backlog.Work
-	seen    map[any]bool // ids of jobs, and queue offsets of letters
+	seen    map[any]bool // positions of jobs, and queue offsets of letters
 }
 
 func newFinder(ctx context.Context, j *jobs.Joint, k pops.Key) (*finder, error) {
@@ -123,18 +123,32 @@ func (f *finder) find(g *jobs.Group, c *Chosen) (*whereabouts, error) {
 			delete(f.pulled, work.Place)
 		}
 	case c.Job != nil:
-		if !f.seen[*c.Job] {
-			f.seen[*c.Job] = true
-			return findInQueues(g, *c.Job)
-		}
+		return f.findJob(g, *c.Job)
 	default:
 		i, ok := slices.BinarySearchFunc(f.letters, c.Letter, func(l backlog.Copy, at int64) int { return cmp.Compare(l.At, at) })
-		if ok && !f.seen[c.Letter] {
-			f.seen[c.Letter] = true
+		if ok && !f.repeats(c.Letter) {
 			w.letters = f.letters[i : i+1]
 		}
 	}
 	return w, nil
+}
+
+// findJob goes by positions, because a timed job that has arrived answers to its place in the topic too.
+func (f *finder) findJob(g *jobs.Group, id jobid.ID) (*whereabouts, error) {
+	w, err := findInQueues(g, id)
+	if err != nil {
+		return nil, err
+	}
+	w.jobs = slices.DeleteFunc(w.jobs, func(j *board.Job) bool { return f.repeats(j.Position()) })
+	w.unread = slices.DeleteFunc(w.unread, func(at board.Position) bool { return f.repeats(at) })
+	return w, nil
+}
+
+// repeats notes a piece of work, and reports whether it was found before.
+func (f *finder) repeats(work any) bool {
+	seen := f.seen[work]
+	f.seen[work] = true
+	return seen
 }
 
 // endWaits lets the jobs that wait for a retry come at once, and reports whether there were any.
