@@ -105,9 +105,9 @@ func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
 	}
 	g.lockSoon()
 	defer g.mu.Unlock()
-	d, err := g.resumeAt(q, t, t.Position)
+	d, err := g.resumeAt(ctx, q, t, t.Position)
 	if d == nil && err == nil {
-		d, err = g.resumeParked(q, t)
+		d, err = g.resumeParked(ctx, q, t)
 	}
 	if d == nil && err == nil {
 		err = g.expired(t.id.QueueID, t.id.Offset, errLeaseOver)
@@ -118,21 +118,21 @@ func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
 var parkingQueue = pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue}
 
 // resumeParked looks for the job of a ticket among those that an earlier release has parked. The caller holds mu.
-func (g *Group) resumeParked(q *Queue, t ticket) (d *Delivery, _ error) {
+func (g *Group) resumeParked(ctx context.Context, q *Queue, t ticket) (d *Delivery, _ error) {
 	if gq := g.ByKey[parkingQueue]; gq == nil || len(gq.Jobs) == 0 || g.term.Err() != nil {
 		return nil, nil
 	}
 	places, err := g.CopiesOf(t.id)
 	for _, at := range places {
 		if at.QueueKey == parkingQueue && d == nil && err == nil {
-			d, err = g.resumeAt(q, t, at)
+			d, err = g.resumeAt(ctx, q, t, at)
 		}
 	}
 	return d, err
 }
 
 // resumeAt returns nil unless the job at a place has the ticket. The caller holds mu.
-func (g *Group) resumeAt(q *Queue, t ticket, at board.Position) (*Delivery, error) {
+func (g *Group) resumeAt(ctx context.Context, q *Queue, t ticket, at board.Position) (*Delivery, error) {
 	gq := g.ByKey[at.QueueKey]
 	if gq == nil || g.queue != q || g.term.Err() != nil {
 		return nil, nil
@@ -144,7 +144,7 @@ func (g *Group) resumeAt(q *Queue, t ticket, at board.Position) (*Delivery, erro
 	d := &Delivery{Lease: g.leaseOn(q, j), source: gq.From, since: j.Since, deadline: j.Deadline}
 	switch err := g.readJob(j, &d.Stored); {
 	case reader.IsGone(err):
-		return nil, nil
+		return nil, d.endWithoutMessage(ctx)
 	case err != nil:
 		return nil, err
 	}
@@ -153,6 +153,17 @@ func (g *Group) resumeAt(q *Queue, t ticket, at board.Position) (*Delivery, erro
 		return nil, nil
 	}
 	return d, nil
+}
+
+// endWithoutMessage ends a job whose message retention has taken. Its worker can no longer answer, so its key would stay taken
+// until its time is over. The caller holds Group.mu.
+func (l Lease) endWithoutMessage(ctx context.Context) error {
+	if err := l.group.admit(ctx, l.group.Store.Now(), l); err != nil {
+		return err
+	}
+	l.group.abandon(l.job)
+	l.queue.wake()
+	return nil
 }
 
 // AckTicket finishes the job of a ticket durably. The ticket's time may be over, if no later attempt has begun.

@@ -210,7 +210,7 @@ func (m *model) isGone(s *sent, at int64) bool {
 
 // undo prepares the model for a cut. It excuses a message only if the plan has named the loss of its kind.
 func (m *model) undo(at int64, gone []string) {
-	m.undoJobs(at, gone)
+	m.undoJobs(at)
 	m.strays.excuse()
 	if !says(gone, "compacted") {
 		m.undoUpdates(at)

@@ -83,7 +83,7 @@ func (m *model) blank(number int32, keepKey bool) {
 			all = append(all, u.record)
 		}
 	}
-	lastError := regexp.MustCompile(fmt.Sprintf(`#%d at line \d+`, number)) // marks and check points have it too
+	lastError := m.erasedErrors(number) // marks and check points have them too
 	blankError := func(b []byte) []byte {
 		return lastError.ReplaceAllFunc(b, func(text []byte) []byte { return []byte(stars(string(text))) })
 	}
@@ -102,6 +102,17 @@ func (m *model) blank(number int32, keepKey bool) {
 			*r = must(commitlog.Decode(commitlog.AppendPropertyCRC(r.AppendTo(nil)[:int(r.Size)-commitlog.PropertyCRCSize])))
 		}
 	}
+}
+
+// erasedErrors matches the last errors that erasing a message takes: its own, and those of the jobs that show an earlier erasure.
+func (m *model) erasedErrors(number int32) *regexp.Regexp {
+	numbers := []string{fmt.Sprint(number)}
+	for _, r := range m.stored() {
+		if s := m.sent[r.Flag]; s != nil && s.erased && m.has(r) && (len(r.Body) > 0 || strings.Contains(keyOf(r), "*")) {
+			numbers = append(numbers, fmt.Sprint(r.Flag))
+		}
+	}
+	return regexp.MustCompile(`#(` + strings.Join(numbers, "|") + `) at line \d+`)
 }
 
 func stars(text string) string { return strings.Repeat("*", len(text)) }

@@ -324,7 +324,9 @@ func (w *world) checkLists() {
 		return
 	}
 	for _, j := range w.model.jobsOf(c) {
-		if must, mustNot := w.isKnown(c, j); must && !listed[j.id()] || mustNot && listed[j.id()] {
+		// A queue that has lost its files after retention may give the offset of a deleted job to a new one.
+		idIsReused := slices.ContainsFunc(w.model.jobsOf(c), func(later *job) bool { return later.id() == j.id() && later.PhysicalOffset > j.PhysicalOffset })
+		if must, mustNot := w.isKnown(c, j); must && !listed[j.id()] || mustNot && listed[j.id()] && !idIsReused {
 			fail("the lists of %s have the job #%d: %v", c.name, j.Flag, listed[j.id()])
 		}
 	}

@@ -365,18 +365,15 @@ func (m *model) copiesOf(c *crew, j *job) (all []*record) {
 	return all
 }
 
-// undoJobs records that a cut cannot bring back a job whose records are all deleted or cut. If the plan has said so, neither
-// can it bring back one whose check point has expired. The first half of a broken batch may repeat jobs.
-func (m *model) undoJobs(from int64, gone []string) {
+// undoJobs records that a cut cannot bring back a job whose records are all deleted or cut. A message that outlives its
+// check point in a kept file is no help, because the group has passed it. The first half of a broken batch may repeat jobs.
+func (m *model) undoJobs(from int64) {
 	m.wasCut = true
 	if m.skipped && from <= m.searchedAt() { // the next search for skipped records meets the gaps of this cut
 		m.goBack()
 	}
 	for _, c := range m.crews {
-		isFound := func(r *record) bool {
-			lost := says(gone, "timers or jobs") && m.hasLostPoint(c, r, from)
-			return m.mayLeadTo(r, from) && !lost
-		}
+		isFound := func(r *record) bool { return m.mayLeadTo(r, from) && !m.hasLostPoint(c, r, from) }
 		for _, j := range c.jobs {
 			j.repeats = j.repeats || j.changedAt > from // an interrupted cut may have set the group back
 			for state := j; state != nil; state = state.earlier {

@@ -252,6 +252,10 @@ var nameMeetings = map[uint64]string{
 	45454: "the same as 1684, after a power cut",
 	46703: "the export of a kept message that its light queue has lost, in a store without a catalog",
 
+	130552: "a cut takes the retry copy of a kept message, whose check point has expired",
+	130642: "erase blanks the new error of a job that an earlier run has erased",
+	132575: "a list has a new job at the offset of a deleted one, after the loss of their queue",
+	133822: "retention takes the message of a leased job, whose key others wait for",
 	133690: "an operator cancels a timed job under both of its ids",
 }
 
