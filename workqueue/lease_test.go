@@ -215,3 +215,16 @@ func TestLeaseWithoutAWaitSeesAJobWhoseTimeIsOver(t *testing.T) {
 		}
 	})
 }
+
+func TestAReceiptWhoseMessageHasExpiredFreesItsKey(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.OrderByKey, r.rules.MayExpire = true, true
+		r.start()
+		r.putLettered("a1")
+		receipt := r.lease(1, workqueue.LeaseOptions{Invisible: time.Hour}, "a1")[0].Receipt
+		r.expireAll()
+		r.putLettered("a2")
+		require.ErrorIs(r, r.queue.Ack(r.ctx, receipt), workqueue.ErrExpired)
+		r.lease(1, workqueue.LeaseOptions{}, "a2")
+	})
+}

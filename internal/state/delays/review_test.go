@@ -70,3 +70,11 @@ func TestALostProgressIsFoundInMoreCopiesThanMemoryHolds(t *testing.T) {
 	require.Equal(t, []Difference{{Level: 1, Repeated: delivered}}, found)
 	require.Equal(t, map[int32]int64{1: delivered}, tables.DelayOffsets())
 }
+
+func TestALevelThatWasOutOfOrderIsNotJudgedByOnePlace(t *testing.T) {
+	g, tables := &regularLog{sent: 5, delivered: 3}, progress.New("", "")
+	marker := ownfile.DelayProgress{Delays: map[int32]int64{1: 0}, Overtaken: []int32{1}}
+	found, err := g.review(History{Marker: marker, Closed: true, Lost: true}).Correct(t.Context(), tables)
+	require.NoError(t, err)
+	require.Equal(t, []Difference{{Level: 1, Repeated: 3}}, found)
+}
