@@ -280,7 +280,7 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.reviewCopy(ctx); err != nil {
+	if err := s.updateHabits(ctx); err != nil {
 		return nil, err
 	}
 	for _, k := range add {

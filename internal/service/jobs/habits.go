@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -85,9 +86,18 @@ func (s *Service) endHabits(ctx context.Context) error {
 
 // Review takes in the habits that only the log has. Retention needs them before any group is read.
 func (s *Service) Review(ctx context.Context, _ int64) error {
+	err := s.readHabits(ctx)
+	if errors.Is(err, reader.ErrNotMended) { // a member must open before it can fetch a file; see updateHabits
+		return nil
+	}
+	return err
+}
+
+func (s *Service) readHabits(ctx context.Context) error {
 	src := s.Source()
 	defer src.Release()
 	found, err := pops.ReadHabits(ctx, src)
+	s.habitsUnread.Store(err != nil)
 	if err != nil {
 		return err
 	}
@@ -101,12 +111,13 @@ func (s *Service) Review(ctx context.Context, _ int64) error {
 	return nil
 }
 
-// reviewCopy follows the marks that a copy has received since its opening. The caller holds the turn.
-func (s *Service) reviewCopy(ctx context.Context) error {
-	if !s.IsCopy() || s.table.Load() != nil {
+// updateHabits follows the marks that the opening could not read, or that a copy has received since. The caller holds the turn.
+func (s *Service) updateHabits(ctx context.Context) error {
+	mayHaveReceived := s.IsCopy() && s.table.Load() == nil
+	if !mayHaveReceived && !s.habitsUnread.Load() {
 		return nil
 	}
-	return s.Review(ctx, 0)
+	return s.readHabits(ctx)
 }
 
 // DropOrder stores that a group is unordered in a topic. The caller holds the turn.

@@ -52,6 +52,11 @@ func (s *Service) Name(ctx context.Context, d service.Deletion, live *service.Li
 	if err := pops.CheckTakeover(s.FS); err != nil && d.Urgency != service.Forced { // any message may be a job
 		return err
 	}
+	if s.habitsUnread.Load() { // they say whose jobs may expire
+		if err := s.Turn.Do(ctx, func() error { return s.updateHabits(ctx) }); err != nil {
+			return err
+		}
+	}
 	found, err := s.scan(ctx, true)
 	if err != nil {
 		return err

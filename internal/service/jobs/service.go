@@ -150,6 +150,8 @@ type Service struct {
 	leftover []string               // deleted topics that Unlist has yet to take from the table
 	habits   map[pops.Key]pops.Mark // the valid marks of habits; see habits.go
 	cutAt    time.Time              // end of the last truncation
+
+	habitsUnread atomic.Bool // the last attempt to read those marks has failed
 }
 
 var (
@@ -250,7 +252,7 @@ func (s *Service) Close(ctx context.Context) error {
 		defer s.Stop()
 		defer s.dropTable(mappedfile.ErrClosed)
 		s.Turn.awaitFormer()
-		s.Complain(s.reviewCopy(ctx))
+		s.Complain(s.updateHabits(ctx))
 		s.Complain(errors.Join(s.unlistLeftovers(ctx), s.enterGroups(ctx), s.offsets.save())) // none depends on another
 		s.Complain(s.Tables.SaveKeptHabits())
 		neverUsed := pops.Journal(s.Source()).To == 0

@@ -80,7 +80,7 @@ func (w *world) leaseJobs() {
 // mayHaveLeased follows a Lease that has met a fault. The log may have the attempts, although no worker has got them.
 func (w *world) mayHaveLeased(c *crew) {
 	for _, j := range w.model.jobsOf(c) {
-		if j.dueAt() <= w.now() || j.erratic() {
+		if isHidden := j.current != 0 && j.deadline > w.now(); !isHidden || j.erratic() {
 			j.unanswered, j.current, j.latest = j.unanswered+1, 0, max(j.latest, w.now()+c.Invisible.Milliseconds())
 		}
 	}

@@ -257,6 +257,7 @@ var nameMeetings = map[uint64]string{
 	132575: "a list has a new job at the offset of a deleted one, after the loss of their queue",
 	133822: "retention takes the message of a leased job, whose key others wait for",
 	133690: "an operator cancels a timed job under both of its ids",
+	141906: "a lease meets a kill, and counts the last attempt of a job that may have come early",
 }
 
 // passMeetings holds seeds whose histories lack nameOperations. Add none: an entry here changes what a seed draws.
