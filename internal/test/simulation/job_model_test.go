@@ -372,6 +372,9 @@ func (m *model) undoJobs(from int64) {
 	if m.skipped && from <= m.searchedAt() { // the next search for skipped records meets the gaps of this cut
 		m.goBack()
 	}
+	if m.losesRenewedEnd(from) {
+		m.repeatJobs()
+	}
 	for _, c := range m.crews {
 		isFound := func(r *record) bool { return m.mayLeadTo(r, from) && !m.hasLostPoint(c, r, from) }
 		for _, j := range c.jobs {
@@ -392,6 +395,28 @@ func (m *model) undoJobs(from int64) {
 			m.repeatJobs()
 		}
 	}
+}
+
+// losesRenewedEnd reports whether a cut takes the only mark of a finished job, because retention has taken the mark that it repeats.
+func (m *model) losesRenewedEnd(from int64) bool {
+	expired := map[popstate.Place]bool{}
+	for _, r := range m.log {
+		if string(r.Topic) != names.JobsTopic {
+			continue
+		}
+		k, marks, _ := popstate.DecodeMarks(r.Body)
+		for _, mark := range marks {
+			place := popstate.Place{GroupQueueKey: popstate.GroupQueueKey{Key: k, QueueKey: mark.Queue}, Offset: mark.Offset}
+			switch {
+			case mark.Kind != popstate.MarkDone:
+			case r.PhysicalOffset < from:
+				expired[place] = !m.has(r)
+			case expired[place]:
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // mayLeadTo reports whether a group can find a record in a log that ends at a physical offset.
