@@ -48,8 +48,9 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 	marker := d.Marker()
 	used := marker.HasCatalog ||
 		slices.ContainsFunc([]string{path.Join(derive.QueueDir, names.CatalogTopic), catalog.BaseFile, catalog.CacheFile}, d.Stored().Exists)
-	list, _ := d.Kept() // a read of its records reports it; see ImpliedTrim for why it matters here
-	if !used && list.IsEmpty() && !mayHideCatalog(d, marker) {
+	list, _ := d.Kept() // a read of the kept records reports a failure
+	mayImplyTrims := !list.IsEmpty()
+	if !used && !mayImplyTrims && !mayHideCatalog(d, marker) {
 		return c, nil
 	}
 	r := &catalogReader{Catalog: c, report: report}
