@@ -210,7 +210,7 @@ func (c *comparison) withoutSurvivors(got, want agreement.Facts) agreement.Facts
 			isOf := func(number int32) bool { return strings.Contains(word, fmt.Sprintf("#%d.", number)) }
 			return slices.ContainsFunc(c.survivors, isOf) && !slices.Contains(strings.Fields(want[name]), word)
 		}
-		if kind, _, _ := strings.Cut(name, " "); !slices.Contains([]string{"messages", "unread", "works"}, kind) {
+		if kind, _, _ := strings.Cut(name, " "); !slices.Contains([]string{"messages", "unread", "works", "order"}, kind) {
 			continue
 		}
 		if got[name] = strings.Join(slices.DeleteFunc(strings.Fields(value), isAdded), " "); got[name] == "" {

@@ -77,7 +77,7 @@ func (w *world) truncate() {
 	m.offsets.lower(w.store)
 	m.offsets.loaded(w.store)
 	m.checkBatchOffsets(w.store)
-	if _, end := w.store.Bounds(); end > at && !w.hasTrimmedAt(at, began) || (*assembly.Store)(w.store).Truncations() != before+1 {
+	if _, end := w.store.Bounds(); end > at && !w.hasOwnWritesAt(at, began) || (*assembly.Store)(w.store).Truncations() != before+1 {
 		fail("after Truncate at %d the log ends at %d", at, end)
 	}
 	if w.oneIn(2) {
@@ -243,12 +243,18 @@ func (m *model) undo(at int64, gone []string) {
 	}
 }
 
-// hasTrimmedAt reports whether the log has only trims from a physical offset on, written since a time. Retention may write them
-// right after a cut.
-func (w *world) hasTrimmedAt(physical, since int64) bool {
+// hasOwnWritesAt reports whether the log has only trims and runs of schedules from a physical offset on, written since a time.
+// The store may write them right after a cut.
+func (w *world) hasOwnWritesAt(physical, since int64) bool {
 	w.settle()
 	trims := w.opts.Retention.TopicAge != nil || w.opts.Retention.Topic != nil
-	return trims && !slices.ContainsFunc(w.model.live(), func(r *record) bool {
-		return r.PhysicalOffset >= physical && (r.StoreTimestamp < since || !catalog.Is(r) && !batchlog.IsHead(r))
+	repeats := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.run != nil })
+	isRun := func(r *record) bool {
+		s := w.model.sent[r.Flag]
+		return s != nil && s.naming != nil && s.naming.schedule != nil
+	}
+	return (trims || repeats) && !slices.ContainsFunc(w.model.live(), func(r *record) bool {
+		isOwn := catalog.Is(r) || batchlog.IsHead(r) || isRun(r)
+		return r.PhysicalOffset >= physical && (r.StoreTimestamp < since || !isOwn)
 	})
 }

@@ -258,6 +258,8 @@ var nameMeetings = map[uint64]string{
 	133822: "retention takes the message of a leased job, whose key others wait for",
 	133690: "an operator cancels a timed job under both of its ids",
 	141906: "a lease meets a kill, and counts the last attempt of a job that may have come early",
+	146979: "a schedule puts its run again right after a cut has taken it",
+	147239: "an ordered group reads a job that another has kept alone, after an import",
 }
 
 // passMeetings holds seeds whose histories lack nameOperations. Add none: an entry here changes what a seed draws.
