@@ -345,12 +345,16 @@ func TestACopyWithoutAnOriginalKeepsAnIDOfItsOwn(t *testing.T) {
 		require.NotEqual(r, list[0].ID, list[1].ID)
 		r.ok(r.queue.Cancel(r.ctx, list[1].ID))
 		r.ok(r.expect("a", 2).Retry(r.ctx, 0))
+		id := list[0].ID
 		interrupt()
+		if r.rules.OrderByKey && strings.Contains(r.Name(), "export") { // no later copy repeats its physical offset, which an import changes
+			id = r.requireList(workqueue.Retrying, "a 2")[0].ID
+		}
 		job := r.expect("a", 3)
-		require.Equal(r, list[0].ID, job.ID())
+		require.Equal(r, id, job.ID())
 		r.ok(job.Reject(r.ctx))
 		r.ok(r.queue.RetryNow(r.ctx, job.ID()))
-		require.Equal(r, list[0].ID, r.expect("a", 1).ID())
+		require.Equal(r, id, r.expect("a", 1).ID())
 	})
 }
 
