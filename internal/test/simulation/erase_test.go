@@ -2,9 +2,9 @@ package simulation
 
 import (
 	"bytes"
-	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -106,10 +106,10 @@ func (m *model) blank(number int32, keepKey bool) {
 
 // erasedErrors matches the last errors that erasing a message takes: its own, and those of the jobs that show an earlier erasure.
 func (m *model) erasedErrors(number int32) *regexp.Regexp {
-	numbers := []string{fmt.Sprint(number)}
+	numbers := []string{strconv.Itoa(int(number))}
 	for _, r := range m.stored() {
 		if s := m.sent[r.Flag]; s != nil && s.erased && m.has(r) && (len(r.Body) > 0 || strings.Contains(keyOf(r), "*")) {
-			numbers = append(numbers, fmt.Sprint(r.Flag))
+			numbers = append(numbers, strconv.Itoa(int(r.Flag)))
 		}
 	}
 	return regexp.MustCompile(`#(` + strings.Join(numbers, "|") + `) at line \d+`)

@@ -406,7 +406,7 @@ func (m *model) losesRenewedEnd(from int64) bool {
 		}
 		k, marks, _ := popstate.DecodeMarks(r.Body)
 		for _, mark := range marks {
-			place := popstate.Place{GroupQueueKey: popstate.GroupQueueKey{Key: k, QueueKey: mark.Queue}, Offset: mark.Offset}
+			place := popstate.Place{Key: k, QueueKey: mark.Queue, Offset: mark.Offset}
 			switch {
 			case mark.Kind != popstate.MarkDone:
 			case r.PhysicalOffset < from:
