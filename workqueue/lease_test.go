@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -226,5 +227,20 @@ func TestAReceiptWhoseMessageHasExpiredFreesItsKey(t *testing.T) {
 		r.putLettered("a2")
 		require.ErrorIs(r, r.queue.Ack(r.ctx, receipt), workqueue.ErrExpired)
 		r.lease(1, workqueue.LeaseOptions{}, "a2")
+	})
+}
+
+func TestAReceiptDoesNotEndAJobWhoseMessageIsDamaged(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.OrderByKey = true
+		r.start()
+		r.putLettered("a1", "a2")
+		receipt := r.lease(1, workqueue.LeaseOptions{Invisible: time.Hour}, "a1")[0].Receipt
+		r.ok(r.store.Sync())
+		record := r.records(func(c *commitlog.Record) bool { return string(c.Body) == "a1" })[0]
+		harms["bit"](r, &record)
+		_, err := r.queue.Resume(r.ctx, receipt)
+		require.ErrorIs(r, err, workqueue.ErrExpired)
+		r.lease(1, workqueue.LeaseOptions{})
 	})
 }

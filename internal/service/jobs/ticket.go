@@ -143,8 +143,10 @@ func (g *Group) resumeAt(ctx context.Context, q *Queue, t ticket, at board.Posit
 	}
 	d := &Delivery{Lease: g.leaseOn(q, j), source: gq.From, since: j.Since, deadline: j.Deadline}
 	switch err := g.readJob(j, &d.Stored); {
-	case reader.IsGone(err):
+	case reader.IsGone(err) && !g.isStored(j):
 		return nil, d.endWithoutMessage(ctx)
+	case reader.IsGone(err): // the next attempt reports the damage
+		return nil, nil
 	case err != nil:
 		return nil, err
 	}
