@@ -3,6 +3,7 @@ package retention
 import (
 	"cmp"
 	"context"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -279,29 +280,37 @@ func (set *liveSet) sortedQueues() []names.Queue {
 	return slices.SortedFunc(maps.Keys(set.queues), names.Queue.Compare)
 }
 
-// pending counts what the holders need between two physical offsets.
-func (s *survey) pending(from, to int64) (n service.Counts) {
-	if from >= to {
-		return n
-	}
-	for q, needs := range s.live.Needs {
-		first, end := s.offsetsWithin(q, from, to)
-		for _, need := range needs {
-			n.Add(need.Each, max(0, min(need.To, end)-max(need.From, first)))
+// needsWithin yields each need that has records between two physical offsets, with their number.
+func (s *survey) needsWithin(from, to int64) iter.Seq2[service.Need, int64] {
+	return func(yield func(service.Need, int64) bool) {
+		if from >= to {
+			return
+		}
+		for q, needs := range s.live.Needs {
+			first, end := s.offsetsWithin(q, from, to)
+			for _, need := range needs {
+				records := min(need.To, end) - max(need.From, first)
+				if records > 0 && !yield(need, records) {
+					return
+				}
+			}
 		}
 	}
-	n.Add(s.pinned(from, to), 1)
+}
+
+// pending counts what the holders need between two physical offsets.
+func (s *survey) pending(from, to int64) service.Counts {
+	n := s.pinned(from, to)
+	for need, records := range s.needsWithin(from, to) {
+		n.Add(need.Each, records)
+	}
 	return n
 }
 
 // hasStateOfJobs reports whether records between two physical offsets are needed for jobs whose messages may lie elsewhere.
 func (s *survey) hasStateOfJobs(from, to int64) bool {
-	if from >= to {
-		return false
-	}
-	for q, needs := range s.live.Needs {
-		first, end := s.offsetsWithin(q, from, to)
-		if slices.ContainsFunc(needs, func(n service.Need) bool { return n.OfJobs && max(n.From, first) < min(n.To, end) }) {
+	for need := range s.needsWithin(from, to) {
+		if need.OfJobs {
 			return true
 		}
 	}
