@@ -154,6 +154,10 @@ func TestAnAccountThatFillsThePortLeavesOthersTheirReserve(t *testing.T) {
 	for _, key := range []string{"the-sender", "the-reader"} {
 		require.NoError(t, dial(t, addr).as(key).ping())
 		require.NoError(t, dial(t, addr).as(key).ping())
-		require.Error(t, dial(t, addr).as(key).ping())
+		extra := dial(t, addr).as(key)
+		answer, err := extra.QueryRoute(extra.ctx(), &pb.QueryRouteRequest{})
+		if err == nil { // the refusal has overtaken the end of the connection
+			require.Contains(t, answer.Status.Message, "the broker closes this connection")
+		}
 	}
 }
