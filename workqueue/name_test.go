@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -317,6 +318,23 @@ func TestCrashDoesNotBringBackTheEarlierJobOfAName(t *testing.T) {
 		r.putJob("second", workqueue.PutOptions{Name: "n"})
 		r.kill()
 		require.Equal(r, []string{"second"}, r.drain())
+	})
+}
+
+// The job is no timer any more, and its message waits for the disk. No search has seen it as a timer.
+func TestNameStaysTakenWhileItsTimedJobArrives(t *testing.T) {
+	bubble(t, func(r *rig) {
+		_, syncs := r.onFragileDisk()
+		r.startAndRest()
+		r.putJob("earlier timer", workqueue.PutOptions{At: r.in(time.Hour)})
+		id := r.putJob("a", workqueue.PutOptions{Name: "n", At: r.in(10 * time.Millisecond)})
+		synctest.Wait()
+		syncs.Shut()
+		time.AfterFunc(30*time.Millisecond, syncs.Open)
+		time.Sleep(20 * time.Millisecond)
+		holder, err := r.queue.Put(r.ctx, bodyOf("b"), &workqueue.PutOptions{Name: "n"})
+		require.ErrorIs(r, err, rocketstore.ErrDuplicate)
+		require.Equal(r, id, holder)
 	})
 }
 

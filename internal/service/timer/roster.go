@@ -22,7 +22,7 @@ type roster struct {
 	next    int64 // queue offset of the first timer that it has not looked at
 	size    int64 // of all lists of timers
 	checkAt int64 // the size at which it next counts the timers that still wait
-	madeAt  int64 // Service.written when it was made; a timer that has ended before may not be listed
+	readAt  int64 // Service.written when it last read timers; one that had ended by then may not be listed
 }
 
 // topicRoster holds the queue offsets of the timers that are meant for one topic.
@@ -46,10 +46,13 @@ func (s *Service) rosterOf(ctx context.Context, topic string) (*topicRoster, err
 		}
 	}
 	if s.roster == nil {
-		s.roster = &roster{topics: map[string]*topicRoster{}, madeAt: s.written}
+		s.roster = &roster{topics: map[string]*topicRoster{}}
 	}
 	r := s.roster
 	end, _ := s.index.Position()
+	if end > r.next {
+		r.readAt = s.written
+	}
 	unlisted := state.Offsets(s.source, names.TimerTopic, 0, r.next, end)
 	if end-r.next > smallRoster { // most may have ended, or be check points
 		unlisted = s.index.Waiting(timerindex.Messages).Within(r.next, end)
@@ -151,7 +154,7 @@ func (s *Service) lookUp(ctx context.Context, search func() (at int64, found boo
 		case err != nil:
 			return err
 		case !found:
-			arrivedBy = s.roster.madeAt
+			arrivedBy = s.roster.readAt
 		case s.index.Waits(at):
 			waiting = at
 		default:
