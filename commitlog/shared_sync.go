@@ -41,6 +41,9 @@ import (
 // Without gather, A would just miss the second sync. The writers would form two groups that take turns, and each append
 // would take 8 ms instead of 4. If A does not come back, gather gives up after 20 to 500 µs.
 //
+// Hundreds of writers on a fast disk are better off in two groups, because the disk would rest while all of them append. So if that
+// takes longer than a sync, a third of them is enough to start one (quorum). The others append during it.
+//
 // # Making the sync cheap
 //
 // A sync is cheapest after pwrite, on blocks that were written before, because it then changes no metadata. So a store uses
@@ -49,7 +52,10 @@ import (
 //
 // The store also sets Options.ZeroAhead, which keeps up to 4 MiB of zeros written past the end. They are written a MiB at a
 // time, and slow down the sync that follows. Smaller steps would slow more syncs and lower the rate; larger ones raise the p99.
+// The zeros double the bytes that the disk writes, so they stop while the syncs are long.
 // With mappedfile.Mapped, long ranges leave the page tables before their sync, or each page would interrupt all processors.
+//
+// O_DIRECT would spare a copy, but each reader would then get new records from the disk, or need a second cache.
 //
 // # Giving up, and failing
 //
@@ -77,6 +83,8 @@ type sharedSync struct {
 	sync func() (int64, error)
 	// work caches the method value g.run, so that starting the goroutine does not allocate.
 	work func()
+	// free holds waiters that are off the list, and whose channel is empty.
+	free sync.Pool
 
 	durable  atomic.Int64  // first offset not known to be on the device; raised by round, reset by a cut
 	here     atomic.Int64  // len(waiting), stored under mu
@@ -90,21 +98,13 @@ type sharedSync struct {
 	busy    bool        // guarded by mu: one goroutine runs rounds; it stops when nobody waits
 	wanted  bool        // guarded by mu: a sync was requested after the last one began
 	waiting []*waiter   // guarded by mu
-	free    []*waiter   // guarded by mu: waiters for reuse
 	alarm   *time.Timer // guarded by mu: shared, because a timer per waiter would slow every put
 	next    time.Time   // guarded by mu: when alarm fires; zero if it is not set
 }
 
-// waiter is one goroutine that waits for its bytes to be durable.
-type waiter struct {
-	upTo     int64
-	deadline time.Time
-	wake     chan error // buffered, so that sending never blocks
-}
-
 func newSharedSync(device func() (int64, error)) *sharedSync {
 	g := &sharedSync{sync: device}
-	g.work = g.run
+	g.work, g.free.New = g.run, newWaiter
 	g.idle = sync.NewCond(&g.mu)
 	return g
 }
@@ -112,14 +112,10 @@ func newSharedSync(device func() (int64, error)) *sharedSync {
 // enter puts a waiter on the list. If first is set, no sync is running, and the caller must start one.
 func (g *sharedSync) enter(upTo int64, timeout time.Duration) (w *waiter, first bool) {
 	deadline := time.Now().Add(timeout)
+	w, _ = g.free.Get().(*waiter)
+	w.upTo, w.deadline = upTo, deadline
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if n := len(g.free); n > 0 {
-		w, g.free = g.free[n-1], g.free[:n-1]
-	} else {
-		w = &waiter{wake: make(chan error, 1)}
-	}
-	w.upTo, w.deadline = upTo, deadline
 	g.setWaiting(append(g.waiting, w))
 	if g.next.IsZero() || deadline.Before(g.next) {
 		g.setAlarm(deadline, timeout)
@@ -154,7 +150,7 @@ func (g *sharedSync) expire() {
 	g.next = time.Time{}
 	g.setWaiting(slices.DeleteFunc(g.waiting, func(w *waiter) bool {
 		if !w.deadline.After(now) {
-			w.wake <- ErrSyncTimeout
+			wakeAll(ErrSyncTimeout, w)
 			return true
 		}
 		if g.next.IsZero() || w.deadline.Before(g.next) {
@@ -165,13 +161,6 @@ func (g *sharedSync) expire() {
 	if !g.next.IsZero() {
 		g.setAlarm(g.next, g.next.Sub(now))
 	}
-}
-
-// done recycles a waiter. The waiter must be off the list and its channel empty.
-func (g *sharedSync) done(w *waiter) {
-	g.mu.Lock()
-	g.free = append(g.free, w)
-	g.mu.Unlock()
 }
 
 // request starts a sync for all that is written, and does not wait for it.
@@ -197,20 +186,23 @@ func (g *sharedSync) waitLingering(ctx context.Context, upTo int64, timeout, lin
 		return nil
 	}
 	w, first := g.enter(upTo, timeout)
-	defer g.done(w)
+	defer g.free.Put(w)
 	if first {
 		g.start(timeout == NoTimeout && ctx.Done() == nil)
 	}
+	if ctx.Done() == nil { // a select costs more
+		return w.await()
+	}
 	select {
-	case err := <-w.wake:
-		return err
+	case <-w.woken:
+		return w.passOn()
 	case <-ctx.Done():
 	}
 	if linger == 0 {
 		return g.leave(w, ctx.Err())
 	}
 	g.shorten(w, linger)
-	err := <-w.wake
+	err := w.await()
 	if errors.Is(err, ErrSyncTimeout) {
 		return fmt.Errorf("%w: %w", err, ctx.Err())
 	}
@@ -249,7 +241,7 @@ func (g *sharedSync) leave(w *waiter, why error) error {
 		return why
 	}
 	g.mu.Unlock()
-	return <-w.wake
+	return w.await()
 }
 
 // waitIdle blocks until no sync is running.
@@ -276,26 +268,42 @@ const (
 // without them would make every put wait for two syncs. The delay grows while it helps, up to half the duration of a sync,
 // and shrinks otherwise.
 func (g *sharedSync) gather() {
-	missing := g.crowd - g.here.Load()
+	want := g.quorum()
+	missing := want - g.here.Load()
 	if missing <= 0 {
 		return
 	}
 	began := time.Now()
 	for i := range maxYields {
 		runtime.Gosched()
-		if g.here.Load() >= g.crowd {
+		if g.here.Load() >= want {
 			break
 		}
 		if i%8 == 7 && time.Since(began) >= g.patience {
 			break
 		}
 	}
-	if came := missing - (g.crowd - g.here.Load()); came*2 >= missing {
+	if came := missing - (want - g.here.Load()); came*2 >= missing {
 		g.patience = min(g.patience*2, g.took/2, mostPatience)
 	} else {
 		g.patience /= 2
 	}
 	g.patience = max(g.patience, leastPatience)
+}
+
+const (
+	// largeCrowd is the least number of writers that gain from two groups.
+	largeCrowd = 128
+	// writerTime is about how long one of them takes from its waking to its next wait.
+	writerTime = 4 * time.Microsecond
+)
+
+// quorum returns the number of waiters for which a sync waits: all, unless they take longer to come back than the sync itself.
+func (g *sharedSync) quorum() int64 {
+	if g.crowd >= largeCrowd && time.Duration(g.crowd)*writerTime > g.took {
+		return g.crowd / 3
+	}
+	return g.crowd
 }
 
 // run syncs and wakes the covered waiters until none are left.
@@ -317,9 +325,7 @@ func (g *sharedSync) round() (more bool) {
 		g.durable.Store(durable)
 	}
 	g.split(durable, err != nil)
-	for _, w := range g.served { // outside the lock, which each waiter takes next
-		w.wake <- err
-	}
+	wakeAll(err, g.served...)
 	clear(g.served)
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -89,3 +89,51 @@ func TestWaiterThatSyncsItselfHandsOn(t *testing.T) {
 		}
 	})
 }
+
+// Waiters wake each other, so one that leaves at that moment must not strand the rest.
+func TestAllWaitersWakeWhileSomeGiveUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const waiters = 100
+		broken := errors.New("the device is gone")
+		ending := make(chan context.CancelFunc)
+		g := commitlog.NewGroup(func() (int64, error) {
+			cancel := <-ending
+			go cancel()
+			return 0, broken
+		})
+		for range 20 {
+			impatient, cancel := context.WithCancel(t.Context())
+			contexts := []context.Context{context.Background(), impatient, t.Context()}
+			errs := make([]error, waiters)
+			var all sync.WaitGroup
+			for i := range errs {
+				all.Go(func() { errs[i] = g.Wait(contexts[i%len(contexts)], 1, time.Hour) })
+			}
+			synctest.Wait()
+			ending <- cancel
+			all.Wait()
+			for i, err := range errs {
+				if hasLeft := contexts[i%len(contexts)] == impatient && errors.Is(err, context.Canceled); !hasLeft {
+					require.ErrorIs(t, err, broken)
+				}
+			}
+			synctest.Wait()
+		}
+	})
+}
+
+// On a fast disk, hundreds of writers append while the sync of the others runs. On a slow one, they all share each sync.
+func TestLargeCrowdsTakeTurnsOnlyOnAFastDisk(t *testing.T) {
+	for _, tt := range []struct {
+		writers int64
+		sync    time.Duration
+		all     bool
+	}{
+		{1, 200 * time.Microsecond, true},
+		{16, 200 * time.Microsecond, true},
+		{1024, 2 * time.Millisecond, false},
+		{1024, 10 * time.Millisecond, true},
+	} {
+		require.Equal(t, tt.all, commitlog.Quorum(tt.writers, tt.sync) == tt.writers, "%+v", tt)
+	}
+}

@@ -40,6 +40,7 @@ type background struct {
 	unprepared unprepared
 	zeroTime   time.Duration // guarded by mu: the longest that zeroing a piece took lately
 
+	syncLength atomic.Int64 // moving average, in bytes; see noteSync
 	helpedUpTo atomic.Int64 // until the appends get there, a caller of Queue.Populate prepares the pages
 	unmapped   atomic.Int64 // where unmapBehind continues
 }

@@ -163,6 +163,32 @@ func TestASegmentIsFilledWhenItsZerosAreThere(t *testing.T) {
 	})
 }
 
+func TestZerosAreWrittenAheadOnlyOfShortSyncs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var zeros atomic.Int64
+		fsys := onWrite(memfs.New(), func(_ string, _ int64, b []byte) { zeros.Add(int64(bytes.Count(b, []byte{0}))) })
+		q := open(t, fsys, "log", mappedfile.Options{
+			SegmentSize: 32 << 20, Mode: mappedfile.Pwrite, Ahead: true, ZeroAhead: 1 << 20, Reserve: mappedfile.ReserveWhole,
+		})
+		zerosFor := func(syncs, each int) int64 {
+			zeros.Store(0)
+			for range syncs {
+				put(t, q, strings.Repeat("x", each))
+				require.NoError(t, q.Sync(0))
+				synctest.Wait()
+			}
+			return zeros.Load()
+		}
+		const short, long = 16 << 10, 256 << 10
+		require.Greater(t, zerosFor(64, short), int64(1<<20))
+		require.Positive(t, zerosFor(1, long))
+		zerosFor(4, long)
+		require.Zero(t, zerosFor(16, long))
+		require.Greater(t, zerosFor(64, short), int64(1<<20))
+		require.NoError(t, q.Close())
+	})
+}
+
 // onPopulate makes mappings call instead when they should fault pages in.
 func onPopulate(fsys mappedfile.FS, instead func(bytes int)) mappedfile.FS {
 	return faultfs.On(fsys, faultfs.Advise, func(c faultfs.Call) error {

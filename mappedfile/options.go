@@ -25,7 +25,8 @@ type Options struct {
 	// [ReserveStep], they are zeroed first. It requires Ahead. Default 0: none.
 	Populate int64
 	// ZeroAhead is the number of bytes past the end that are zeroed ahead of time, a quarter at once. Syncing data over
-	// flushed zeros changes no metadata. It requires Ahead and a Reserve other than [ReserveStep]. Default 0: none.
+	// flushed zeros changes no metadata. While the syncs are long, no zeros are written. It requires Ahead and a Reserve other
+	// than [ReserveStep]. Default 0: none.
 	ZeroAhead int64
 	// Mode selects how bytes are written. Default [Mapped].
 	Mode WriteMode

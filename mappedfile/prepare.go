@@ -84,6 +84,8 @@ const (
 	// syncedZeroWrite is the length of one write of Options.ZeroAhead. Longer writes get larger pages, which make small
 	// syncs slower.
 	syncedZeroWrite = 64 << 10
+	// longSync is the average length of the syncs from which writing the zeros of Options.ZeroAhead costs more than it saves.
+	longSync = 96 << 10
 	// populatePiece is the most bytes that the goroutine faults in at once where it may not write zeros.
 	populatePiece = 1 << 20
 	// hugePage is the most bytes that one call of Queue.Populate prepares. Made at once, they can become one page
@@ -245,11 +247,20 @@ func (q *Queue) mayZero() bool {
 // zeroAhead writes zeros where the next appends will go, so that the next sync flushes those blocks early.
 func (g *background) zeroAhead() {
 	ahead := g.q.opts.ZeroAhead
-	if !g.q.mayZero() || ahead == 0 {
+	if !g.q.mayZero() || ahead == 0 || g.syncLength.Load() >= longSync {
 		return
 	}
 	for g.zeroSome(ahead, g.zeroStep()) {
 	}
+}
+
+// noteSync records that a sync has n appended bytes. A single long one does not stop the zeros. The caller holds Queue.syncMu.
+func (g *background) noteSync(n int64) {
+	if g == nil {
+		return
+	}
+	average := g.syncLength.Load()
+	g.syncLength.Store(average + (min(n, 4*longSync)-average)/8)
 }
 
 // zeroStep returns how many bytes of Options.ZeroAhead are zeroed at once. The next sync is slower, so steps should be rare.

@@ -29,7 +29,9 @@ func (q *Queue) Sync(leastPages int) error {
 		return nil
 	}
 	q.syncs.Add(1)
-	return q.syncTo(q.committed.Load())
+	end := q.committed.Load()
+	q.bg.noteSync(end - q.flushed.Load())
+	return q.syncTo(end)
 }
 
 // worthSyncing reports whether enough pages are dirty.
