@@ -274,19 +274,24 @@ const (
 
 // gather delays a sync until as many writers wait as last time. The writers just served are about to write again; starting
 // without them would make every put wait for two syncs. The delay grows while it helps, up to half the duration of a sync,
-// and shrinks otherwise.
+// and shrinks otherwise. It starts again with each arrival, and is longer on a slow disk. Otherwise writers that do some work between
+// their appends would never come back in time to make it grow.
 func (g *sharedSync) gather() {
 	missing := g.crowd - g.here.Load()
 	if missing <= 0 {
 		return
 	}
-	began := time.Now()
+	began, seen, limit := time.Now(), g.crowd-missing, g.patience
 	for i := range maxYields {
 		runtime.Gosched()
-		if g.here.Load() >= g.crowd {
+		here := g.here.Load()
+		if here >= g.crowd {
 			break
 		}
-		if i%8 == 7 && time.Since(began) >= g.patience {
+		if here > seen {
+			seen, limit = here, max(limit, min(time.Since(began)+g.patience, g.took/2))
+		}
+		if i%8 == 7 && time.Since(began) >= limit {
 			break
 		}
 	}
@@ -295,7 +300,7 @@ func (g *sharedSync) gather() {
 	} else {
 		g.patience /= 2
 	}
-	g.patience = max(g.patience, leastPatience)
+	g.patience = max(g.patience, leastPatience, min(g.took/16, mostPatience))
 }
 
 // run syncs and wakes the covered waiters until none are left.
