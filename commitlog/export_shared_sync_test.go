@@ -6,5 +6,5 @@ var NewGroup = newSharedSync
 
 // Quorum returns the number of writers for which the next sync waits.
 func Quorum(crowd int64, took time.Duration) int64 {
-	return (&sharedSync{crowd: crowd, took: took}).quorum()
+	return (&gathering{crowd: crowd, took: took}).quorum()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,20 +28,7 @@ import (
 //
 // # A round
 //
-// A round waits briefly for more waiters (gather), syncs, and wakes those that the sync has covered (split). Suppose that
-// a sync takes 4 ms, and that A, B and C append records of 1,000 bytes in a loop:
-//
-//	0 ms  A waits for offset 1,000 and starts the first sync.
-//	1 ms  B and C wait for 2,000 and 3,000. They have missed that sync.
-//	4 ms  The sync reports 1,000, and A wakes. Three were waiting (crowd), so gather waits for a third again.
-//	      A comes back with 4,000, and the second sync starts.
-//	8 ms  The sync reports 4,000, and all three wake.
-//
-// Without gather, A would just miss the second sync. The writers would form two groups that take turns, and each append
-// would take 8 ms instead of 4. If A does not come back, gather gives up after 20 to 500 µs.
-//
-// Hundreds of writers on a fast disk are better off in two groups, because the disk would rest while all of them append. So if that
-// takes longer than a sync, a third of them is enough to start one (quorum). The others append during it.
+// A round waits briefly for more waiters (see gathering), syncs, and wakes those that the sync has covered (split).
 //
 // # Making the sync cheap
 //
@@ -76,8 +62,8 @@ import (
 //
 // # The simpler design
 //
-// Each append could sync under the append lock. Any number of writers would then get one append for each sync. On the machine
-// of docs/reference/performance.md, the bare disk does 6,000 syncs a second. By sharing them, 64 writers get 118,000 puts.
+// Each append could sync under the append lock. Any number of writers would then get one append for each sync. By sharing them,
+// 64 writers get about twenty times as many; see docs/reference/performance.md.
 type sharedSync struct {
 	// sync makes everything written so far durable and returns the end offset.
 	sync func() (int64, error)
@@ -86,12 +72,10 @@ type sharedSync struct {
 	// free holds waiters that are off the list, and whose channel is empty.
 	free sync.Pool
 
-	durable  atomic.Int64  // first offset not known to be on the device; raised by round, reset by a cut
-	here     atomic.Int64  // len(waiting), stored under mu
-	crowd    int64         // round only: number of waiters, served or not, when the last sync ended
-	served   []*waiter     // round only: waiters covered by the last sync
-	took     time.Duration // round only: duration of the last sync
-	patience time.Duration // round only: how long gather waits
+	durable   atomic.Int64 // first offset not known to be on the device; raised by round, reset by a cut
+	here      atomic.Int64 // len(waiting), stored under mu
+	served    []*waiter    // round only: waiters covered by the last sync
+	gathering              // round only
 
 	mu      sync.Mutex
 	idle    *sync.Cond  // on mu: busy has become false
@@ -257,55 +241,6 @@ func (g *sharedSync) waitIdle() {
 	}
 }
 
-// Limits for gather. The yield count ends the wait when the clock is frozen or no other goroutine can run.
-const (
-	leastPatience = 20 * time.Microsecond
-	mostPatience  = 500 * time.Microsecond
-	maxYields     = 1 << 12
-)
-
-// gather delays a sync until as many writers wait as last time. The writers just served are about to write again; starting
-// without them would make every put wait for two syncs. The delay grows while it helps, up to half the duration of a sync,
-// and shrinks otherwise.
-func (g *sharedSync) gather() {
-	want := g.quorum()
-	missing := want - g.here.Load()
-	if missing <= 0 {
-		return
-	}
-	began := time.Now()
-	for i := range maxYields {
-		runtime.Gosched()
-		if g.here.Load() >= want {
-			break
-		}
-		if i%8 == 7 && time.Since(began) >= g.patience {
-			break
-		}
-	}
-	if came := missing - (want - g.here.Load()); came*2 >= missing {
-		g.patience = min(g.patience*2, g.took/2, mostPatience)
-	} else {
-		g.patience /= 2
-	}
-	g.patience = max(g.patience, leastPatience)
-}
-
-const (
-	// largeCrowd is the least number of writers that gain from two groups.
-	largeCrowd = 128
-	// writerTime is about how long one of them takes from its waking to its next wait.
-	writerTime = 4 * time.Microsecond
-)
-
-// quorum returns the number of waiters for which a sync waits: all, unless they take longer to come back than the sync itself.
-func (g *sharedSync) quorum() int64 {
-	if g.crowd >= largeCrowd && time.Duration(g.crowd)*writerTime > g.took {
-		return g.crowd / 3
-	}
-	return g.crowd
-}
-
 // run syncs and wakes the covered waiters until none are left.
 func (g *sharedSync) run() {
 	for g.round() {
@@ -314,7 +249,7 @@ func (g *sharedSync) run() {
 
 // round syncs once and wakes the covered waiters. If more are left, the caller must see to the next round.
 func (g *sharedSync) round() (more bool) {
-	g.gather()
+	g.gather(&g.here)
 	g.mu.Lock()
 	g.wanted = false
 	g.mu.Unlock()

@@ -1,0 +1,74 @@
+package commitlog
+
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
+)
+
+// gathering delays a sync until the writers of the last one are back. Suppose that a sync takes 4 ms, and that A, B and C append
+// records of 1,000 bytes in a loop:
+//
+//	0 ms  A waits for offset 1,000 and starts the first sync.
+//	1 ms  B and C wait for 2,000 and 3,000. They have missed that sync.
+//	4 ms  The sync reports 1,000, and A wakes. Three were waiting (crowd), so gather waits for a third again.
+//	      A comes back with 4,000, and the second sync starts.
+//	8 ms  The sync reports 4,000, and all three wake.
+//
+// Without that, A would just miss the second sync. The writers would form two groups that take turns, and each append would take
+// 8 ms instead of 4.
+//
+// Hundreds of writers on a fast disk are better off in two groups, because the disk would rest while all of them append. So if that
+// takes longer than a sync, a third of them is enough to start one (quorum). The others append during it.
+//
+// The writers may never come back. So gather gives up when none has come for some time (patience), or after half the time of a sync.
+// The patience grows while it helps, and shrinks otherwise. It stays longer on a slow disk: writers that do some work between
+// their appends would else never come back in time to make it grow.
+type gathering struct {
+	crowd    int64         // number of waiters, served or not, when the last sync ended
+	took     time.Duration // by that sync
+	patience time.Duration
+}
+
+const (
+	leastPatience = 20 * time.Microsecond
+	mostPatience  = 500 * time.Microsecond
+	// maxYields ends the wait when the clock is frozen.
+	maxYields = 1 << 12
+	// largeCrowd is the least number of writers that gain from two groups.
+	largeCrowd = 128
+	// writerTime is about how long one of them takes from its waking to its next wait.
+	writerTime = 4 * time.Microsecond
+)
+
+// quorum returns the number of waiters for which a sync waits.
+func (g *gathering) quorum() int64 {
+	if g.crowd >= largeCrowd && time.Duration(g.crowd)*writerTime > g.took {
+		return g.crowd / 3
+	}
+	return g.crowd
+}
+
+// gather yields until enough waiters are here, or it gives up.
+func (g *gathering) gather(here *atomic.Int64) {
+	want, before := g.quorum(), here.Load()
+	if before >= want {
+		return
+	}
+	began, seen, limit := time.Now(), before, g.patience
+	for i := 0; i < maxYields && seen < want; i++ {
+		runtime.Gosched()
+		if now := here.Load(); now > seen {
+			seen, limit = now, max(limit, min(time.Since(began)+g.patience, g.took/2))
+		}
+		if i%8 == 7 && time.Since(began) >= limit {
+			break
+		}
+	}
+	if halfHaveCome := 2*(seen-before) >= want-before; halfHaveCome {
+		g.patience = min(g.patience*2, g.took/2, mostPatience)
+	} else {
+		g.patience /= 2
+	}
+	g.patience = max(g.patience, leastPatience, min(g.took/16, mostPatience))
+}
