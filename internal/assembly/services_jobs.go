@@ -76,6 +76,8 @@ func (s jobsStore) HasRules() bool {
 	return s.retention.Rules().Automatic() || s.retention.Rules().KeepUnconsumed
 }
 
+func (s jobsStore) Follow() (leave func()) { return s.dispatch.Follow() }
+
 func (s jobsStore) Room() *write.SizeWatch { return &s.retention.Size }
 
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.InLog(q) }

@@ -125,6 +125,7 @@ func (d *Dispatcher) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-d.log.Grown():
+			d.pace.giveWay()
 		case <-retry.C:
 		case <-d.nudged:
 		case task := <-d.idleTasks:

@@ -33,6 +33,10 @@
 //	longer                 no rest
 //
 // A caller of [Dispatcher.WaitUntil] ends a rest, and there is none while it waits. So a read after a put does not wait for one.
+// A work queue calls Follow once its first receiver waits, and so do the readers that tail or poll.
+//
+// A sync wakes dispatch together with its writers. If dispatch and its readers ran first, the next sync would wait for their work.
+// So where Follow has ended the rest of 4 ms, dispatch yields once instead, unless the last round had a single record.
 //
 // Dispatch prepares the pages for a fast writer, because a page fault costs more than the rest of a put. The log has a goroutine of
 // its own for that work. But the writer and dispatch already keep two cores busy, and a third goroutine would stall the writer.

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +33,8 @@ type pacer struct {
 	hurried chan struct{}
 	chore   func() (more bool) // prepares pages of the log; done before a pause
 	brisk   bool               // the last measurement was between streamGap and briskGap
+	seen    int64              // records dispatched up to the last round
+	yields  bool               // see giveWay
 
 	followers atomic.Int32 // see follow
 }
@@ -46,6 +49,8 @@ func newPacer(chore func() bool) *pacer {
 // The chore ends with the stream. Puts that catch up after a short stall look like one, and finishing the chore for them would
 // take a processor for so long that they stall again.
 func (p *pacer) rest(dispatched, offset int64) {
+	several := dispatched > p.seen+1
+	p.seen = dispatched
 	stream := p.measure(dispatched, offset)
 	switch {
 	case stream && p.chore(): // no pause, because the next round continues the chore
@@ -53,6 +58,16 @@ func (p *pacer) rest(dispatched, offset int64) {
 		p.pause(streamRest)
 	case p.brisk && p.followers.Load() == 0:
 		p.pause(briskRest)
+	case p.brisk:
+		p.yields = several
+	}
+}
+
+// giveWay lets a group of writers run before dispatch, so that dispatch and its readers work during the next sync.
+func (p *pacer) giveWay() {
+	if p.yields {
+		p.yields = false
+		runtime.Gosched()
 	}
 }
 

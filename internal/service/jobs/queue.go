@@ -37,6 +37,7 @@ type Queue struct {
 	group    groupPointer
 	woken    chan struct{} // capacity 1; each woken receiver wakes the next
 	wokenAll wait.Bell     // for the picky receivers
+	follows  sync.Once     // see followPuts
 
 	order    atomic.Uint32 // an Order
 	attempts atomic.Int64  // the limit, if the group remembers it

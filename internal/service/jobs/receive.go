@@ -143,6 +143,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		case !req.NoWait && crowded: // no event tells that there is room again
 			q.sleep(ctx, g, woken, changed, time.After(tickEvery))
 		case !req.NoWait:
+			q.follows.Do(q.followPuts)
 			q.sleep(ctx, g, woken, changed, nil)
 		case r.fenced && req.Thorough:
 			time.Sleep(time.Millisecond)
@@ -407,6 +408,10 @@ func (r *round) announce(ctx context.Context) {
 
 // millis rounds up, so that no job comes early.
 func millis(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
+
+// followPuts ends the rests of dispatch that would delay a job, until the queue closes. It runs when the first receiver waits, so
+// a queue that is only used for puts does not slow them.
+func (q *Queue) followPuts() { context.AfterFunc(q.open, q.Service.Store.Follow()) }
 
 // wake lets a receiver look for jobs. The queue may be nil.
 func (q *Queue) wake() {

@@ -63,6 +63,8 @@ type Store interface {
 	MindsGroups() bool
 	// HasRules reports whether the program has set any rule of retention.
 	HasRules() bool
+	// Follow keeps dispatch close behind the puts, until the caller leaves.
+	Follow() (leave func())
 	// Room returns the limits on size.
 	Room() *write.SizeWatch
 	// Refusal returns an error if the store is closed or read-only.
