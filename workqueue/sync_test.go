@@ -1,10 +1,13 @@
 package workqueue_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -123,5 +126,60 @@ func TestAJobComesEvenIfTheCountOfItsAttemptIsNotSynced(t *testing.T) {
 		syncs.Shut()
 		defer syncs.Open()
 		r.expect("a", 1)
+	})
+}
+
+func TestBatchesThatFinishJobsTogetherShareAWriteAndASync(t *testing.T) {
+	bubble(t, func(r *rig) {
+		_, gate := r.onFragileDisk()
+		var writes, syncs atomic.Int64
+		r.options.FS = faultfs.Wrap(r.options.FS, func(c faultfs.Call) error {
+			switch {
+			case !strings.Contains(c.Name, "commitlog"):
+			case c.Op == faultfs.Write:
+				writes.Add(1)
+			case c.Op == faultfs.Sync:
+				syncs.Add(1)
+			}
+			return c.Do()
+		})
+		r.startAndRest("a", "b", "c", "d", "e", "f")
+		jobs := r.receive(6)
+		gate.Shut()
+		answers := make(chan error, len(jobs))
+		for i, job := range jobs {
+			go func() { answers <- r.commit(r.resultOf(job)) }()
+			synctest.Wait()
+			if i == 0 { // the others arrive during its sync
+				writes.Store(0)
+				syncs.Store(0)
+			}
+		}
+		require.Empty(r, answers)
+		gate.Open()
+		for range jobs {
+			r.ok(<-answers)
+		}
+		require.EqualValues(r, 1, writes.Load())
+		require.EqualValues(r, 1, syncs.Load())
+	})
+}
+
+func TestNoWorkerWaitsForTheRestBehindBriskPuts(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.startAndRest()
+		var handled atomic.Int64
+		go func() {
+			_ = r.queue.Run(r.ctx, nil, func(context.Context, *workqueue.Job) error {
+				handled.Add(1)
+				return nil
+			})
+		}()
+		for n := range int64(200) {
+			time.Sleep(100 * time.Microsecond)
+			r.put(0, "a")
+			synctest.Wait()
+			require.Equal(r, n+1, handled.Load())
+		}
 	})
 }

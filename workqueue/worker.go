@@ -126,6 +126,7 @@ func (w *worker) workOnce(parent context.Context) error {
 	w.jobMu.Lock()
 	w.cancel = cancel
 	w.jobMu.Unlock()
+	w.request.Handler.Answered.Store(false)
 	got, err := w.queue.core.Receive(w.taking, &w.request, w.room)
 	if err != nil {
 		return err
@@ -181,6 +182,7 @@ func (w *worker) settle(job *Job, attempt int, result error) {
 	var err error
 	lackedRoom := w.finisher.TakeRefusal()
 	switch {
+	case w.request.Handler.Answered.Load(): // the handler has settled the job itself
 	case result == nil:
 		err = job.Ack(w.handling)
 	case w.handling.Err() != nil:

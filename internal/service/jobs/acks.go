@@ -74,8 +74,8 @@ func (e *Edit) endAcks() {
 // they leave the reserve to other records. Workers must be able to make room, so they do not wait for it. On a full disk they count
 // as done, and older jobs may then repeat after a crash.
 func (g *Group) commitAcks(ctx context.Context, next []Delivery) error {
-	e := g.spareEdit()
-	defer g.keepEdit(e)
+	e := g.NewEdit()
+	defer e.release()
 	e.limit = reserve.None
 	e.draft.Admit()
 	e.addAllAcks()

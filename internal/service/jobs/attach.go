@@ -63,7 +63,7 @@ func (g *Group) EndDeleted() {
 func (g *Group) forgetQueue() {
 	g.InterruptHandlers(errQueueClosed)
 	g.Close()
-	g.queue, g.listed, g.takenOver, g.keptEdit, g.indexes = nil, listed{}, 0, nil, indexes{}
+	g.queue, g.listed, g.takenOver, g.indexes = nil, listed{}, 0, indexes{}
 	for _, gq := range g.Queues {
 		gq.Watched = false
 	}

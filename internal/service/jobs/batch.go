@@ -192,6 +192,7 @@ func (c *commit) editGroups(ctx context.Context, leases []Lease, named []*Put) e
 	setAnswering(own, true)
 	defer setAnswering(own, false)
 	e := g.editIn(c.draft)
+	defer e.release()
 	defer e.end()
 	for _, l := range own {
 		if !l.job.Claimed { // else it is listed twice

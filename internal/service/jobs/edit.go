@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
@@ -60,22 +61,22 @@ func (g *Group) NewEdit() *Edit { return g.editIn(g.batches.NewDraft()) }
 // editIn starts an edit as a part of a draft. The caller must seal and end it.
 func (g *Group) editIn(d *batches.Draft) *Edit {
 	g.writes++
-	return &Edit{Group: g, draft: d, limit: reserve.Removal}
-}
-
-// spareEdit is NewEdit for a caller that gives the edit to keepEdit after its commit. It saves allocations.
-func (g *Group) spareEdit() *Edit {
-	e := g.keptEdit
-	if e == nil {
-		return g.NewEdit()
-	}
-	g.keptEdit = nil
-	g.writes++
-	*e = Edit{Group: g, draft: g.batches.NewDraft(), limit: reserve.Removal, jobs: e.jobs[:0], Marks: e.Marks[:0], acks: e.acks[:0], body: e.body}
+	e := spareEdits.Get().(*Edit)
+	e.Group, e.draft, e.limit = g, d, reserve.Removal
 	return e
 }
 
-func (g *Group) keepEdit(e *Edit) { g.keptEdit = e }
+// spareEdits saves the allocations of acknowledgements; see BenchmarkAckIn in package workqueue.
+var spareEdits = sync.Pool{New: func() any { return new(Edit) }}
+
+// release lets another edit use the memory of one that has ended. The call is optional.
+func (e *Edit) release() {
+	clear(e.jobs)
+	clear(e.acks)
+	clear(e.effects)
+	*e = Edit{jobs: e.jobs[:0], Marks: e.Marks[:0], acks: e.acks[:0], effects: e.effects[:0], body: e.body}
+	spareEdits.Put(e)
+}
 
 func (e *Edit) full() bool {
 	return len(e.jobs) >= maxEditJobs || e.bytes >= maxEditBytes
@@ -188,7 +189,6 @@ func (e *Edit) end() {
 	}
 	if stored {
 		e.Group.written = max(e.Group.written, e.draft.End())
-		_ = e.Group.Store.Reader().Unstage(e.draft.End() - 1) // after a failure the log refuses the next put
 		if e.Retries {
 			e.Group.copiedTo = e.draft.End()
 		}
@@ -234,7 +234,17 @@ func (e *Edit) Commit(ctx context.Context) error {
 	}
 	e.Group.mu.Unlock()
 	defer e.Group.lockSoon()
-	return e.Group.Store.Commit(ctx, e.draft)
+	return e.Group.commitDraft(ctx, e.draft)
+}
+
+// commitDraft stores a draft of the service, and writes it to the file, where it can be read and survives a kill. The caller does not
+// hold Group.mu. A user's batch needs no write of its own, because its commit waits for the sync.
+func (s *shared) commitDraft(ctx context.Context, d *batches.Draft) error {
+	err := s.Store.Commit(ctx, d)
+	if _, stored := d.Stored(); stored {
+		_ = s.Store.Reader().Unstage(d.End() - 1) // after a failure the log refuses the next put
+	}
+	return err
 }
 
 // list saves the listing that the edit's records need. It releases Group.mu meanwhile.

@@ -216,7 +216,7 @@ func (j *Joint) Commit(ctx context.Context) error {
 		j.Draft.Change().Replaces = true
 	}
 	j.offsets.markUnsaved()
-	return j.Store.Commit(ctx, j.Draft)
+	return j.commitDraft(ctx, j.Draft)
 }
 
 // end applies the batch to the memory if it is stored, and drops it.

@@ -3,6 +3,7 @@ package board
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
@@ -105,7 +106,7 @@ type Job struct {
 	Claimed   bool // an edit is being written; this is a lock, and no part of the state
 }
 
-// Taker is what the jobs of one request share, if that is of a POP consumer or of a handler. Only answering changes.
+// Taker is what the jobs of one request share, if that is of a POP consumer or of a handler. Only Answering and Answered change.
 type Taker struct {
 	AttemptID string
 	Holder    context.Context // the jobs are renewed while it lives; may be nil
@@ -113,6 +114,7 @@ type Taker struct {
 
 	Interrupt func(why error) // nil unless it is a handler; why is nil if the lease has just ended
 	Answering bool            // the handler itself is ending the lease
+	Answered  atomic.Bool     // such an answer has ended a lease; the handler's goroutine reads and resets it without the lock
 }
 
 // become changes the job's state.
@@ -246,8 +248,11 @@ func (j *Job) InterruptHandler(why error) {
 	if !j.HasHandler() {
 		return
 	}
-	if !j.Taker.Answering {
+	switch {
+	case !j.Taker.Answering:
 		j.Taker.Interrupt(why)
+	case why == nil:
+		j.Taker.Answered.Store(true)
 	}
 	j.Taker.Answering = false
 	j.Taker = nil
