@@ -258,6 +258,9 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 	}
 	if err == nil && jobs.Claims(b.jobPart) {
 		err = s.core().Writer().AwaitSync(ctx, d.End())
+		if err == nil { // without a sync, the buffer of mappedfile.Staged may still hold the batch
+			_ = s.core().Reader().Unstage(d.End() - 1) // after a failure the log refuses the next put
+		}
 	}
 	if d.End() <= s.core().Dispatch().Live.Limit() {
 		d.ShowOffsets(ctx, err != nil)

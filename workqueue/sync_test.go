@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -162,6 +163,17 @@ func TestBatchesThatFinishJobsTogetherShareAWriteAndASync(t *testing.T) {
 		}
 		require.EqualValues(r, 1, writes.Load())
 		require.EqualValues(r, 1, syncs.Load())
+	})
+}
+
+func TestAckInOutlastsAKillDespiteAWriteBuffer(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.Sync, r.options.Write, r.options.FlushEvery = rocketstore.SyncInterval, mappedfile.Staged, time.Hour
+		r.start("a")
+		r.ok(r.store.Sync())
+		r.ok(r.commit(r.resultOf(r.expect("a", 1))))
+		r.kill()
+		require.Empty(r, r.drain())
 	})
 }
 

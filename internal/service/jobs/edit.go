@@ -238,7 +238,7 @@ func (e *Edit) Commit(ctx context.Context) error {
 }
 
 // commitDraft stores a draft of the service, and writes it to the file, where it can be read and survives a kill. The caller does not
-// hold Group.mu. A user's batch needs no write of its own, because its commit waits for the sync.
+// hold Group.mu. A user's batch leaves the write to the sync that its commit waits for.
 func (s *shared) commitDraft(ctx context.Context, d *batches.Draft) error {
 	err := s.Store.Commit(ctx, d)
 	if _, stored := d.Stored(); stored {
