@@ -29,6 +29,8 @@ type durableCall struct {
 	call func(ctx context.Context, s *rocketstore.Store, m *message.Message, number int64) error
 }
 
+const manyQueues = 2000
+
 func durableCalls(b *testing.B) map[string]durableCall {
 	put := func(ctx context.Context, s *rocketstore.Store, m *message.Message, _ int64) error {
 		_, err := s.Put(ctx, m)
@@ -40,7 +42,7 @@ func durableCalls(b *testing.B) map[string]durableCall {
 		"put-1k": {1024, 1, put},
 		"put-1m": {1 << 20, 1, put},
 		"queues": {1024, 1, func(ctx context.Context, s *rocketstore.Store, m *message.Message, n int64) error {
-			m.QueueID = int32(n % 2000)
+			m.QueueID = int32(n % manyQueues)
 			return put(ctx, s, m, n)
 		}},
 		"transaction": {1024, 2, func(ctx context.Context, s *rocketstore.Store, _ *message.Message, _ int64) error {
@@ -114,6 +116,7 @@ func (c durableCall) compare(b *testing.B, disk mappedfile.FS, callers int) {
 	defer func() { require.NoError(b, s.Close(context.Background())) }()
 	var numbers atomic.Int64
 	var ours, bare float64
+	c.rateOfStore(b, s, min(manyQueues, (64<<20)/c.body), &numbers) // it creates the files
 	for b.Loop() {
 		ours += c.rateOfStore(b, s, callers, &numbers)
 		bare += c.rateOfFile(b, disk, callers)
