@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -44,10 +43,7 @@ func (m *Member) compact() error {
 	if err != nil || keep == 0 {
 		return err
 	}
-	if err := m.files.DeleteRange(0, keep-1); err != nil {
-		m.fail(fmt.Errorf("shorten raft's log: %w", err))
-	}
-	return nil
+	return m.files.DeleteRange(0, keep-1)
 }
 
 // updateFiles writes the agreed tables and carries out the agreed deletions. Both are too slow for the path of a put.

@@ -151,7 +151,7 @@ func (d *Dir) trackVotes() error {
 func (d *Dir) skipForgottenVote() error {
 	term, sum, err := d.votes()
 	if t := d.witness.says(); err == nil && t.Term > 0 && term <= t.Term && sum != t.Votes {
-		err = d.WAL.SetUint64([]byte(keyTerm), t.Term+1)
+		err = d.meta.SetStable([]byte(keyTerm), binary.LittleEndian.AppendUint64(nil, t.Term+1))
 	}
 	if err != nil {
 		return err

@@ -70,7 +70,7 @@ func open(fsys mappedfile.FS, o Options) (d *Dir, err error) {
 	return d, nil
 }
 
-// checkDatabase refuses a missing or cut database. raft-wal would start without its votes, or crash.
+// checkDatabase refuses a missing or cut database. The member would start without its votes, or crash.
 func checkDatabase(name string) error {
 	const leastSize = 32 << 10
 	info, err := os.Stat(name)
@@ -160,7 +160,7 @@ func (d *Dir) Scan(use func(*raft.Log) error) error {
 
 // read reads and checks an entry. raft-wal itself checks only its last write.
 func (d *Dir) read(index uint64, l *raft.Log) error {
-	if err := catchPanic(func() error { return d.WAL.GetLog(index, l) }); err != nil {
+	if err := catchPanic(func() error { return d.writeAheadLog.GetLog(index, l) }); err != nil {
 		return err
 	}
 	return d.checkLog(l, index)
@@ -180,6 +180,9 @@ func (d *Dir) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
+// StoreLog implements raft.LogStore.
+func (d *Dir) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
+
 // StoreLogs implements raft.LogStore.
 func (d *Dir) StoreLogs(logs []*raft.Log) error {
 	var last Position
@@ -188,7 +191,7 @@ func (d *Dir) StoreLogs(logs []*raft.Log) error {
 		l.Extensions = d.headerSum(l)
 		last, end = Position{l.Term, l.Index}, max(end, d.opts.Commands.LogEnd(l))
 	}
-	err := catchPanic(func() error { return d.writeAheadLog.StoreLogs(logs) })
+	err := d.writeAheadLog.StoreLogs(logs)
 	if err == nil {
 		err = d.witness.update(func(t *Testimony) {
 			if t.Last.Before(last) {
@@ -208,17 +211,20 @@ func (d *Dir) DeleteRange(from, to uint64) error {
 	if err == nil && to >= last && !d.witness.says().Doubt {
 		err = d.witness.updateDurably(func(t *Testimony) { t.Last, t.LogEnd = d.positionOf(max(from, 1)-1), 0 })
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = d.writeAheadLog.DeleteRange(from, to)
 	}
-	return catchPanic(func() error { return d.writeAheadLog.DeleteRange(from, to) })
+	if err != nil {
+		d.opts.Fail(fmt.Errorf("shorten raft's log: %w", err))
+	}
+	return err
 }
 
 // Set implements raft.StableStore. It hides a failure, on which raft would panic. That is safe, because a stopped
 // member sends nothing more.
 func (d *Dir) Set(key, value []byte) error {
 	err := catchPanic(func() error {
-		if err := d.WAL.Set(key, value); err != nil {
+		if err := d.meta.SetStable(key, value); err != nil {
 			return err // the database may be damaged, so the witness must not copy its votes
 		}
 		return d.trackVotes()
@@ -229,7 +235,22 @@ func (d *Dir) Set(key, value []byte) error {
 	return nil
 }
 
-// SetUint64 implements raft.StableStore, with the encoding of raft-wal.
+// SetUint64 implements raft.StableStore.
 func (d *Dir) SetUint64(key []byte, value uint64) error {
 	return d.Set(key, binary.LittleEndian.AppendUint64(nil, value))
+}
+
+// Get implements raft.StableStore. A missing key has an empty value.
+func (d *Dir) Get(key []byte) ([]byte, error) { return d.meta.GetStable(key) }
+
+// GetUint64 implements raft.StableStore. A missing key has the value 0.
+func (d *Dir) GetUint64(key []byte) (uint64, error) {
+	value, err := d.Get(key)
+	if err != nil || len(value) == 0 {
+		return 0, err
+	}
+	if len(value) != 8 {
+		return 0, fmt.Errorf("%s has %d bytes in %s, want 8", key, len(value), metadb.FileName)
+	}
+	return binary.LittleEndian.Uint64(value), nil
 }

@@ -1,10 +1,7 @@
 package raftdir
 
 import (
-	"errors"
 	"path/filepath"
-
-	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 )
@@ -13,16 +10,4 @@ import (
 func giveToOwner(dir string) error {
 	store := filepath.Dir(dir)
 	return volume.OwnerOfStore(store).GiveTree(store, filepath.Base(dir))
-}
-
-// Create gives the new segment to the store's owner.
-func (f walFiles) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
-	w, err := f.Filer.Create(info)
-	if err != nil {
-		return nil, err
-	}
-	if err := giveToOwner(f.dir); err != nil {
-		return nil, errors.Join(err, w.Close())
-	}
-	return w, nil
 }

@@ -2,45 +2,54 @@ package raftdir
 
 import (
 	"errors"
+	"io"
 	"os"
-	"path/filepath"
 	"sync"
-	"sync/atomic"
 
-	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// walDisk is the file layer of raft-wal with two changes. It syncs a directory only where the system can, which Windows
-// cannot. And it knows the open files, because raft-wal forgets them when it finds damage.
+// walDisk is the file layer under raft-wal's segments. It knows the open files, because raft-wal forgets one in which it
+// finds damage. It ignores the directory in each call, which is always the raft folder.
 type walDisk struct {
-	walfs.FS
-	open sync.Map // the keys are *walFile
+	folder mappedfile.FS
+	open   sync.Map // the keys are *walFile
 }
 
-func (d *walDisk) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	f, err := d.FS.Create(dir, name, size)
-	if err == nil {
-		err = f.Close()
+func (d *walDisk) ListDir(string) (names []string, err error) {
+	entries, err := d.folder.ReadDir(".")
+	for _, e := range entries {
+		if !e.IsDir() {
+			names = append(names, e.Name())
+		}
 	}
+	return names, err
+}
+
+func (d *walDisk) Create(_, name string, size uint64) (types.WritableFile, error) {
+	f, err := d.openFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return nil, err
 	}
-	return d.OpenWriter(dir, name)
+	if err := f.Allocate(0, int64(size)); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
-func (d *walDisk) OpenWriter(dir, name string) (types.WritableFile, error) {
-	return d.openFile(dir, name, os.O_RDWR)
+func (d *walDisk) OpenWriter(_, name string) (types.WritableFile, error) {
+	return d.openFile(name, os.O_RDWR)
 }
 
-func (d *walDisk) OpenReader(dir, name string) (types.ReadableFile, error) {
-	return d.openFile(dir, name, os.O_RDONLY)
+func (d *walDisk) OpenReader(_, name string) (types.ReadableFile, error) {
+	return d.openFile(name, os.O_RDONLY)
 }
 
-func (d *walDisk) openFile(dir, name string, flag int) (types.WritableFile, error) {
-	f, err := os.OpenFile(filepath.Join(dir, name), flag, 0)
+func (d *walDisk) openFile(name string, flag int) (*walFile, error) {
+	f, err := d.folder.OpenFile(name, flag, 0o640)
 	if err != nil {
 		return nil, err
 	}
@@ -49,37 +58,36 @@ func (d *walDisk) openFile(dir, name string, flag int) (types.WritableFile, erro
 	return file, nil
 }
 
-func (*walDisk) Delete(dir, name string) error {
-	if err := os.Remove(filepath.Join(dir, name)); err != nil {
-		return err
-	}
-	return safefile.SyncDir(dir)
-}
+func (d *walDisk) Delete(_, name string) error { return safefile.Remove(d.folder, name) }
 
-// closeAll closes the files that are still open.
-func (d *walDisk) closeAll() (err error) {
+// close closes the folder, and the files that are still open.
+func (d *walDisk) close() (err error) {
 	for f := range d.open.Range {
 		err = errors.Join(err, f.(*walFile).Close())
 	}
-	return err
+	return errors.Join(err, d.folder.(io.Closer).Close())
 }
 
+// walFile is the file of a segment. One goroutine writes and syncs it at a time.
 type walFile struct {
-	*os.File
+	mappedfile.File
 	disk  *walDisk
-	named atomic.Bool // the file's name is durable
+	named bool // the file's name is durable
 }
 
 func (f *walFile) Sync() error {
-	if err := f.File.Sync(); err != nil || f.named.Load() {
+	if err := f.File.Sync(); err != nil || f.named {
 		return err
 	}
-	err := safefile.SyncDir(filepath.Dir(f.Name()))
-	f.named.Store(err == nil)
+	err := f.disk.folder.SyncDir(".")
+	f.named = err == nil
 	return err
 }
 
 func (f *walFile) Close() error {
-	f.disk.open.Delete(f)
+	_, isOpen := f.disk.open.LoadAndDelete(f)
+	if !isOpen {
+		return nil
+	}
 	return f.File.Close()
 }

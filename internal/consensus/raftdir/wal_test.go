@@ -2,57 +2,167 @@ package raftdir
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/hex"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/types"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-func TestRaftLogContinuesAfterAStopBetweenTwoSegments(t *testing.T) {
-	store := t.TempDir()
-	fsys, err := mappedfile.OpenDir(store, nil)
-	require.NoError(t, err)
-	defer fsys.(io.Closer).Close()
-	o := Options{
-		Path: filepath.Join(store, Name), SegmentSize: 1 << 20, CachedEntries: 1, Logger: hclog.NewNullLogger(),
-		Fail: func(err error) { t.Error(err) }, Explain: func(err error) error { return err },
-		Commands: Commands{
-			Check:  func(b []byte) error { require.Empty(t, bytes.Trim(b, "x")); return nil },
-			LogEnd: func(*raft.Log) int64 { return 0 },
-		},
-	}
+// testLog is a folder with segments of 4 KiB, and the entries that its log must hold.
+type testLog struct {
+	*Dir
+	t    *testing.T
+	fsys mappedfile.FS
+	want []*raft.Log
+}
+
+func newTestLog(t *testing.T) *testLog {
+	fsys, o := newFolder(t)
+	o.SegmentSize = 4 << 10
 	d, err := Create(fsys, o)
 	require.NoError(t, err)
-	add := func(index uint64, size int) {
-		require.NoError(t, d.StoreLogs([]*raft.Log{{Index: index, Term: 1, Data: bytes.Repeat([]byte("x"), size)}}))
+	l := &testLog{Dir: d, t: t, fsys: fsys}
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	return l
+}
+
+// add appends one entry for each size.
+func (l *testLog) add(index uint64, sizes ...int) {
+	var logs []*raft.Log
+	for i, size := range sizes {
+		logs = append(logs, &raft.Log{Index: index + uint64(i), Term: 1, Data: bytes.Repeat([]byte{byte(size) | 1}, size)})
 	}
-	reopen := func() (entries int) {
-		require.NoError(t, d.Close())
-		d, err = Open(fsys, o)
-		require.NoError(t, err)
-		require.NoError(t, d.Scan(func(*raft.Log) error { entries++; return nil }))
-		return entries
+	require.NoError(l.t, l.StoreLogs(logs))
+	l.want = append(l.want, logs...)
+}
+
+func (l *testLog) remove(from, to uint64) {
+	require.NoError(l.t, l.DeleteRange(from, to))
+	l.want = slices.DeleteFunc(l.want, func(e *raft.Log) bool { return e.Index >= from && e.Index <= to })
+}
+
+func (l *testLog) reopen() {
+	require.NoError(l.t, l.Close())
+	var err error
+	l.Dir, err = Open(l.fsys, l.opts)
+	require.NoError(l.t, err)
+}
+
+// check compares the log with the wanted entries, and the folder with the list of segments.
+func (l *testLog) check() (first, last uint64) {
+	if len(l.want) > 0 {
+		first, last = l.want[0].Index, l.want[len(l.want)-1].Index
 	}
-	add(1, 10)
-	add(2, 10)
-	before, err := d.meta.BoltMetaDB.Load(o.Path)
+	gotFirst, gotLast, err := l.bounds()
+	require.NoError(l.t, err)
+	require.Equal(l.t, []uint64{first, last}, []uint64{gotFirst, gotLast})
+	var got raft.Log
+	for _, want := range l.want {
+		require.NoError(l.t, l.read(want.Index, &got))
+		require.Equal(l.t, *want, got)
+	}
+	for _, index := range []uint64{0, first - 1, last + 1} {
+		require.ErrorIs(l.t, l.read(index, &got), raft.ErrLogNotFound)
+	}
+	require.False(l.t, l.Testimony().Doubt)
+	files, err := l.meta.files.List()
+	require.NoError(l.t, err)
+	require.Len(l.t, files, len(l.list.Load().segments))
+	return first, last
+}
+
+func TestRaftLogAgreesWithAList(t *testing.T) {
+	l, random := newTestLog(t), rand.New(rand.NewPCG(1, 2))
+	for range longtest.Size(200, 20000) {
+		first, last := l.check()
+		some := first + random.Uint64N(last-first+2) // an entry, or the index after the last one
+		switch random.IntN(8) {
+		case 0:
+			l.remove(0, some)
+		case 1:
+			l.remove(some, last)
+		case 2:
+			l.reopen()
+		default:
+			sizes := []int{1 + random.IntN(5000), 1 + random.IntN(500), 1}
+			l.add(cmp.Or(last, random.Uint64N(9))+1, sizes[random.IntN(3):]...)
+		}
+	}
+}
+
+func TestRaftLogContinuesAfterAStopBetweenTwoSegments(t *testing.T) {
+	for name, fail := range map[string]func(*testLog){
+		"before the list is saved":   func(l *testLog) { require.NoError(t, l.meta.Close()) },
+		"before the file is created": func(l *testLog) { l.disk.folder = refusingFolder{l.disk.folder, l.disk.folder.(io.Closer)} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTestLog(t)
+			l.add(1, 10, 5000)
+			fail(l)
+			l.opts.Fail = func(error) {}
+			err := l.StoreLog(&raft.Log{Index: 3, Term: 1})
+			require.Error(t, err)
+			require.ErrorIs(t, l.DeleteRange(0, 1), err, "a failed write is final")
+			l.reopen()
+			if l.Testimony().Boot == 0 { // without a boot id, a missing file may have had entries
+				require.NoError(t, l.SetDoubt(false))
+			}
+			l.add(3, 10)
+			l.reopen()
+			l.check()
+		})
+	}
+}
+
+type refusingFolder struct {
+	mappedfile.FS
+	io.Closer
+}
+
+func (refusingFolder) OpenFile(string, int, os.FileMode) (mappedfile.File, error) {
+	return nil, os.ErrPermission
+}
+
+func TestAReaderOfADeletedEntryFindsNoDamage(t *testing.T) {
+	l := newTestLog(t)
+	l.add(1, 5000)
+	l.add(2, 10)
+	second := &l.list.Load().segments[1]
+	second.file = overtakenFile{second.file, func() { l.remove(2, 2) }}
+	require.ErrorIs(t, l.read(2, new(raft.Log)), raft.ErrLogNotFound)
+}
+
+// overtakenFile calls overtake before each read.
+type overtakenFile struct {
+	types.SegmentReader
+	overtake func()
+}
+
+func (f overtakenFile) GetLog(index uint64) (*types.PooledBuffer, error) {
+	f.overtake()
+	return f.SegmentReader.GetLog(index)
+}
+
+// A member may go back to the previous release until its group has finished the upgrade.
+func TestEntriesAreEncodedAsByRaftWAL(t *testing.T) {
+	l := raft.Log{Index: 300, Term: 2, Type: raft.LogBarrier, Data: []byte("ab"), Extensions: []byte("c"), AppendedAt: time.Unix(1, 2).UTC()}
+	b, err := appendLog(nil, &l)
 	require.NoError(t, err)
-	add(3, 1<<20)
-	require.NoError(t, d.WAL.Close())
-	require.NoError(t, d.meta.CommitState(before))
-	require.Equal(t, 3, reopen())
-	add(4, 10)
-	require.Equal(t, 4, reopen())
-	require.NoError(t, d.Close())
+	require.Equal(t, "ac0202040261620163010000000e7791f70100000002ffff", hex.EncodeToString(b))
 }
 
 func TestACutDatabaseOfVotesIsAnError(t *testing.T) {
@@ -74,8 +184,18 @@ func TestACutDatabaseOfVotesIsAnError(t *testing.T) {
 
 func FuzzRaftFiles(f *testing.F) {
 	f.Add((&Testimony{Last: Position{1, 2}, Doubt: true}).Encode(), uint64(1))
+	entry, _ := appendLog(nil, &raft.Log{Index: 1, Data: []byte("x")})
+	f.Add(entry, uint64(1))
 	f.Fuzz(func(t *testing.T, b []byte, entries uint64) {
 		require.False(t, endsAfter(b, entries) && endsAfter(append(slices.Clone(b), 1), entries))
+		var l, again raft.Log
+		if decodeLog(b, &l) == nil {
+			l.AppendedAt = l.AppendedAt.UTC()
+			encoded, err := appendLog(nil, &l)
+			require.NoError(t, err)
+			require.NoError(t, decodeLog(encoded, &again))
+			require.Equal(t, l.Data, again.Data)
+		}
 		if said, ok := decodeTestimony(b); ok {
 			require.Equal(t, b, said.Encode())
 		}

@@ -1,6 +1,7 @@
 package raftdir
 
 import (
+	"encoding/binary"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,12 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // newFolder returns the files of an empty store, and options for its raft folder.
 func newFolder(t *testing.T) (mappedfile.FS, Options) {
-	store := t.TempDir()
+	store := golden.TempDir(t)
 	fsys, err := mappedfile.OpenDir(store, nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = fsys.(io.Closer).Close() })
@@ -34,8 +36,9 @@ func TestAFailedVoteKeepsTheEvidenceOfAForgottenOne(t *testing.T) {
 	d, err := Create(fsys, o)
 	require.NoError(t, err)
 	require.NoError(t, d.SetUint64([]byte(keyTerm), 5))
-	require.NoError(t, d.WAL.SetUint64([]byte(keyTerm), 4)) // a damaged database falls back to its previous content
-	require.NoError(t, d.Set(nil, []byte("x")))             // the database refuses an empty key
+	older := binary.LittleEndian.AppendUint64(nil, 4)
+	require.NoError(t, d.meta.SetStable([]byte(keyTerm), older)) // a damaged database falls back to its previous content
+	require.NoError(t, d.Set(nil, []byte("x")))                  // the database refuses an empty key
 	require.Error(t, failure)
 	require.NoError(t, d.Close())
 
