@@ -73,6 +73,9 @@ type walFile struct {
 	mappedfile.File
 	disk  *walDisk
 	named bool // the file's name is durable
+
+	direct   *directWriter // nil until the first large write
+	noDirect bool          // the file system has refused it
 }
 
 func (f *walFile) Sync() error {
@@ -88,6 +91,9 @@ func (f *walFile) Close() error {
 	_, isOpen := f.disk.open.LoadAndDelete(f)
 	if !isOpen {
 		return nil
+	}
+	if f.direct != nil {
+		_ = f.direct.file.Close() // the syncs have reported its errors
 	}
 	return f.File.Close()
 }

@@ -3,7 +3,6 @@ package fileinfo
 import (
 	"io"
 	"syscall"
-	"unsafe"
 )
 
 // ReadUncached fills b from the disk with O_DIRECT, past the page cache. It reports whether that has worked.
@@ -13,14 +12,17 @@ func ReadUncached(f io.ReaderAt, b []byte, at int64) bool {
 		return false
 	}
 	defer setFlags(file.Fd(), 0)
-	const page = 4096 // position, length and memory must be aligned
-	skip := int(at % page)
-	size := (skip + len(b) + page - 1) / page * page
-	buf := make([]byte, size+page)
-	buf = buf[page-uintptr(unsafe.Pointer(&buf[0]))%page:][:size]
+	skip := int(at % Block)
+	buf := AlignedBuffer(skip + len(b))
 	n, _ := f.ReadAt(buf, at-int64(skip)) // the file may end inside the last page
 	copy(b, buf[skip:])
 	return n >= skip+len(b)
+}
+
+// BypassCache turns O_DIRECT on for an open file, and reports whether that has worked. See [Block].
+func BypassCache(f io.WriterAt) bool {
+	file, ok := f.(interface{ Fd() uintptr })
+	return ok && setFlags(file.Fd(), syscall.O_DIRECT)
 }
 
 func setFlags(fd, flags uintptr) bool {
