@@ -12,20 +12,20 @@ import (
 
 // cluster holds the server processes of one run, and their files.
 type cluster struct {
-	ctx             context.Context // its end kills the processes
-	tools, dir      string          // tools outlives the run
-	members, queues int
-	log             *os.File
-	servers         []*exec.Cmd
+	*plan
+	ctx        context.Context // its end kills the processes
+	tools, dir string          // tools outlives the run
+	log        *os.File
+	servers    []*exec.Cmd
 }
 
-func newCluster(ctx context.Context, tools string, members, queues int) (*cluster, error) {
+func newCluster(ctx context.Context, tools string, p *plan) (*cluster, error) {
 	dir, err := os.MkdirTemp(tools, "run")
 	if err != nil {
 		return nil, err
 	}
 	log, err := os.Create(filepath.Join(dir, "log"))
-	return &cluster{ctx: ctx, tools: tools, dir: dir, members: members, queues: queues, log: log}, err
+	return &cluster{plan: p, ctx: ctx, tools: tools, dir: dir, log: log}, err
 }
 
 func (c *cluster) command(program string, args ...string) *exec.Cmd {

@@ -1,6 +1,7 @@
 // Command brokers measures our broker beside Kafka and NATS JetStream, each through its own Go client.
 //
-//	go run ./brokers                                     # one server of each, which does not wait for the disk
+//	go run ./brokers                                     # one server of each with its defaults; only ours waits for the disk
+//	go run ./brokers -unsynced                           # ours does not wait either
 //	go run ./brokers -members 3 -systems ours,nats       # three servers that sync each write
 //	go run ./brokers -queues 256 -keyed -systems ours,kafka
 //	go run ./brokers -rate 10000 -for 15s                # the time from send to receipt
@@ -28,7 +29,7 @@ import (
 type plan struct {
 	members, size, rounds int
 	queues, rate          int
-	keyed                 bool
+	keyed, unsynced       bool
 	length                time.Duration
 	systems, connect      string
 }
@@ -52,6 +53,7 @@ func main() {
 	var p plan
 	flag.StringVar(&p.systems, "systems", "ours,kafka,nats", "the systems to measure")
 	flag.IntVar(&p.members, "members", 1, "servers that hold each message; with more than one, ours and NATS sync each write")
+	flag.BoolVar(&p.unsynced, "unsynced", false, "run our broker with ASYNC_FLUSH; members sync raft's log all the same")
 	flag.IntVar(&p.size, "size", 1024, "bytes of a body")
 	flag.IntVar(&p.queues, "queues", 4, "queues or partitions of the topic; NATS always has one stream")
 	flag.BoolVar(&p.keyed, "keyed", false, "a random key chooses the queue of each message")
@@ -105,7 +107,7 @@ func (p *plan) run(ctx context.Context) error {
 func (p *plan) runOnce(ctx context.Context, name, tools string) (f figures, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+10*p.length)
 	defer cancel()
-	c, err := newCluster(ctx, tools, p.members, p.queues)
+	c, err := newCluster(ctx, tools, p)
 	if err != nil {
 		return f, err
 	}

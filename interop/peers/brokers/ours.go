@@ -25,8 +25,11 @@ func startOurs(c *cluster) ([]string, error) {
 	if err := c.serve(storectl, "namesrv", "--port", portOf(names)); err != nil {
 		return nil, err
 	}
-	// A single server of Kafka or NATS does not wait for the disk either. Members sync raft's log with any flushDiskType.
-	settings, err := c.write("settings", fmt.Sprintf("flushDiskType=ASYNC_FLUSH\ndefaultTopicQueueNums=%d\n", c.queues))
+	text := fmt.Sprintf("defaultTopicQueueNums=%d\n", c.queues)
+	if c.unsynced {
+		text += "flushDiskType=ASYNC_FLUSH\n"
+	}
+	settings, err := c.write("settings", text)
 	if err != nil {
 		return nil, err
 	}
