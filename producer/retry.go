@@ -194,7 +194,7 @@ func (s *send) hasOther() bool {
 	if !s.quick {
 		r = s.p.client.Cached(s.prepared.topic)
 	}
-	return r != nil && untried(r.Write, s.brokers) != ""
+	return r != nil && untried(r.OnePerBroker, s.brokers) != ""
 }
 
 // handshake waits for the broker's first heartbeat response. It returns false if none arrives and another broker is

@@ -28,6 +28,8 @@ type Route struct {
 	// Write lists the writable queues of brokers with a live master, sorted by broker name and queue id. An order
 	// configuration replaces that list. Read lists the readable queues.
 	Write, Read []network.Queue
+	// OnePerBroker holds the first queue of each broker in Write.
+	OnePerBroker []network.Queue
 	// Fallback is true if the topic does not exist yet and the route was derived from the default topic.
 	Fallback bool
 }
@@ -60,6 +62,11 @@ func newRoute(topic string, data *route.Topic) *Route {
 	}
 	if data.OrderConf != "" {
 		r.Write = r.ordered(data.OrderConf)
+	}
+	for _, q := range r.Write {
+		if q.QueueID == 0 {
+			r.OnePerBroker = append(r.OnePerBroker, q)
+		}
 	}
 	return r
 }
