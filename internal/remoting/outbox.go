@@ -85,7 +85,7 @@ func (o *outbox) tryPut(c *Command, wake, eager bool) (room <-chan struct{}, end
 		wait.Signal(o.wake) // the writer may not know about the bytes in the buffer
 		return o.room.Listen(), 0, nil
 	}
-	o.grow(len(c.Body) + usualHeader)
+	o.grow(len(c.Body)+usualHeader, limit)
 	before := len(o.buf)
 	if o.buf, err = AppendFrame(o.buf, c); err != nil {
 		return nil, 0, err
@@ -101,15 +101,16 @@ func (o *outbox) tryPut(c *Command, wake, eager bool) (room <-chan struct{}, end
 // usualHeader is a size in bytes that few headers exceed.
 const usualHeader = 1 << 10
 
-// grow makes room for n more bytes, if they need a large buffer. It prefers one that was used before. The caller holds mu.
-func (o *outbox) grow(n int) {
+// grow makes room for n more bytes, if they need a large buffer. It prefers one that was used before. A new one has twice the size
+// up to the sender's limit, because smaller steps would copy the waiting frames again for each further one. The caller holds mu.
+func (o *outbox) grow(n, limit int) {
 	need := len(o.buf) + n
 	if need <= max(cap(o.buf), keepBuffer) {
 		return
 	}
 	large, ok := largeBuffers.Get().(*[]byte)
 	if !ok || cap(*large) < need {
-		large = new(make([]byte, 0, need+min(need, o.limit)))
+		large = new(make([]byte, 0, need+min(need, limit)))
 	}
 	small := o.buf
 	o.buf = append((*large)[:0], small...)

@@ -21,3 +21,17 @@ func TestOneCollectionFreesAClosedOutbox(t *testing.T) {
 	runtime.GC()
 	require.Nil(t, closed.Value())
 }
+
+func TestAnEagerSenderDoesNotCopyTheBufferForEachFrame(t *testing.T) {
+	const limit = 64 << 10
+	o, moves := newOutbox(limit, new(atomic.Int64), 1<<30), 0
+	for range eagerLimits - 1 {
+		before := cap(o.buf)
+		_, err := o.put(t.Context(), &Command{Body: make([]byte, limit)}, true, true)
+		require.NoError(t, err)
+		if cap(o.buf) != before {
+			moves++
+		}
+	}
+	require.LessOrEqual(t, moves, 6)
+}
