@@ -103,7 +103,7 @@ func NewClient(o *ClientOptions) (*Client, error) {
 }
 
 // Recycle lets a later frame use the memory of a large response. Nobody may use the response's body afterwards.
-func (c *Client) Recycle(resp *Command) { c.limits.recycle(resp) }
+func (c *Client) Recycle(resp *Command) { c.limits.frames.recycle(resp) }
 
 // Conn returns the connection to addr. It connects if there is no connection or if the connection has ended. Several
 // callers share one attempt. An error matches [ErrConnect], [ErrClosed] or the context's error.

@@ -78,7 +78,7 @@ type limits struct {
 	waiting              atomic.Int64 // bytes that wait to be written
 	handled, frameErrors atomic.Int64 // totals since the start
 	bursts               sync.Pool    // *burst
-	frames               sync.Pool    // *[]byte for large frames
+	frames               spareFrames
 }
 
 // maxLargeReads limits the large read buffers of one server or client together, in bytes. When the limit is reached, other
@@ -210,14 +210,7 @@ func responseTo(req, resp *Command) Command {
 }
 
 // Recycle lets a later frame use the memory of a large request. Nobody may use the request's body afterwards.
-func (c *Conn) Recycle(req *Command) { c.limits.recycle(req) }
-
-func (l *limits) recycle(cmd *Command) {
-	if frame := cmd.frame; frame != nil && cap(frame) <= maxSpareFrame {
-		cmd.frame, cmd.Body = nil, nil
-		l.frames.Put(&frame)
-	}
-}
+func (c *Conn) Recycle(req *Command) { c.limits.frames.recycle(req) }
 
 // writeStep is how many bytes must be sent within one write timeout.
 const writeStep = 256 << 10

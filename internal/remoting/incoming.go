@@ -74,7 +74,7 @@ func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
 	}
 	place := c.placeOf(cmd)
 	if place == Apart {
-		cmd = c.scratch.taken(lent)
+		cmd = c.detach(cmd, lent)
 	}
 	switch {
 	case cmd.IsResponse():
@@ -98,6 +98,16 @@ func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
 		return c.ctx.Err()
 	}
 	return nil
+}
+
+// detach returns a copy of the command in the scratch for another goroutine. A long request gets memory for [Conn.Recycle].
+func (c *Conn) detach(cmd *Command, lent bool) *Command {
+	if lent && !cmd.IsResponse() && len(cmd.Body) > smallRead {
+		cmd.frame = c.limits.frames.get(len(cmd.Body))
+		copy(cmd.frame, cmd.Body)
+		cmd.Body, lent = cmd.frame, false
+	}
+	return c.scratch.taken(lent)
 }
 
 func (c *Conn) placeOf(cmd *Command) Place {

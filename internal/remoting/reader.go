@@ -22,8 +22,8 @@ type FrameReader struct {
 	taken   int64 // bytes granted by reserve since the start
 	// room is called before the buffer grows, and after it shrinks. If room is nil, the buffer never grows.
 	room    func(bytes int) bool
-	spares  *sync.Pool // *[]byte for frames that do not fit into buf; may be nil
-	largest int        // the length of the largest such frame so far
+	spares  *spareFrames // for frames that do not fit into buf; may be nil
+	largest int          // the length of the largest such frame so far
 }
 
 // Sizes of a reader's buffer in bytes: for every connection, and for a connection that sends more at once.
@@ -177,7 +177,10 @@ func unexpected(err error) error {
 const firstStep = 64 << 10
 
 // maxSpareFrame is the size of the largest frame whose memory is reused or given at once.
-const maxSpareFrame = 2 << 20
+const (
+	maxSpareFrame = 1 << maxSpareBits
+	maxSpareBits  = 21
+)
 
 // errOverload means that the frames being read use all the memory that they may use.
 var errOverload = errors.New("too many large frames at once")
@@ -188,7 +191,7 @@ func (f *FrameReader) body(length int) ([]byte, error) {
 	if err := f.take(size - firstStep); err != nil {
 		return nil, err
 	}
-	b := f.memory(size)
+	b := f.spares.get(size)
 	filled := copy(b, f.buf[f.r:f.w])
 	f.r += filled
 	for {
@@ -221,14 +224,26 @@ func (f *FrameReader) take(bytes int) error {
 	return nil
 }
 
-// memory returns a recycled frame if one has about the right size, or else a new one. Frames vary in size, so a new one
-// that may be recycled is rounded up to a power of two.
-func (f *FrameReader) memory(size int) []byte {
-	if f.spares == nil {
+// spareFrames holds the memory of handled frames, as *[]byte. Each power of two up to maxSpareFrame has a pool, because the
+// batches of one producer vary widely in size.
+type spareFrames [maxSpareBits + 1]sync.Pool
+
+// get returns memory for up to maxSpareFrame bytes. A nil s allocates it.
+func (s *spareFrames) get(size int) []byte {
+	if s == nil {
 		return make([]byte, size)
 	}
-	if spare, ok := f.spares.Get().(*[]byte); ok && size <= cap(*spare) && cap(*spare) <= 8*size {
+	class := bits.Len(uint(size - 1))
+	if spare, ok := s[class].Get().(*[]byte); ok {
 		return (*spare)[:size]
 	}
-	return make([]byte, size, 1<<bits.Len(uint(size-1)))
+	return make([]byte, size, 1<<class)
+}
+
+// recycle takes the memory of a command, unless that is too large.
+func (s *spareFrames) recycle(cmd *Command) {
+	if frame := cmd.frame; frame != nil && cap(frame) <= maxSpareFrame {
+		cmd.frame, cmd.Body = nil, nil
+		s[bits.Len(uint(cap(frame)))-1].Put(&frame)
+	}
 }
