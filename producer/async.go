@@ -6,9 +6,11 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/prefetch"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -44,11 +46,7 @@ func (p *Producer) AsyncInOrder(ctx context.Context, m *message.Message, sel Sel
 }
 
 func (p *Producer) async(ctx context.Context, m *message.Message, t target, done Callback) error {
-	s, ok := p.sparePending.Get().(*pending)
-	if !ok {
-		s = new(pending)
-	}
-	*s = pending{} // here and not in release, so that this processor fetches all its memory at once
+	s := p.newPending()
 	s.began = time.Now()
 	if err := p.prepareInto(&s.own, m, 0, nil, s.began); err != nil {
 		return err
@@ -70,6 +68,28 @@ type pending struct {
 	// at its first quick try gets to two. Nothing else refers to such a send, so it is reused; see BenchmarkFlood.
 	released atomic.Int32
 	reusable bool
+}
+
+// newPending returns a zero send, and prefetches the one that the next call is likely to get.
+func (p *Producer) newPending() *pending {
+	s, ok := p.sparePending.Get().(*pending)
+	if !ok {
+		return new(pending)
+	}
+	if next := p.sparePending.Get(); next != nil {
+		prefetchPending(next)
+		p.sparePending.Put(next)
+	}
+	*s = pending{}
+	return s
+}
+
+// prefetchPending loads v into the processor's cache, if it is a *pending. The caller, the connection's reader and the callback each
+// visit a send once. With a thousand sends in flight, its memory has left the cache by then; see BenchmarkFlood in package broker.
+func prefetchPending(v any) {
+	if s, ok := v.(*pending); ok {
+		prefetch.Bytes(unsafe.Slice((*byte)(unsafe.Pointer(s)), unsafe.Sizeof(*s)))
+	}
 }
 
 // startAsync starts an asynchronous send whose message is prepared. A send that may be gathered has its start set.

@@ -260,6 +260,7 @@ func (d *load) deliver(a *answer) {
 		a.batch, ids = d.result(a.resp)
 	}
 	for i := range d.riders {
+		d.prefetchAfter(i)
 		if a.batch != nil {
 			a.queueID, a.queueOffset = a.batch.Queue.QueueID, a.batch.QueueOffset+int64(i)
 		}
@@ -267,6 +268,13 @@ func (d *load) deliver(a *answer) {
 		if to := d.riders[i].to; to != nil {
 			to.receive(a)
 		}
+	}
+}
+
+// prefetchAfter loads the next send while rider i gets its outcome.
+func (d *load) prefetchAfter(i int) {
+	if i+1 < len(d.riders) {
+		prefetchPending(d.riders[i+1].to)
 	}
 }
 

@@ -81,6 +81,9 @@ func (p *pool) next() task {
 	t := p.waiting[p.first]
 	p.waiting[p.first] = nil
 	p.first++
+	if p.first < len(p.waiting) {
+		prefetchPending(p.waiting[p.first])
+	}
 	return t
 }
 

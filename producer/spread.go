@@ -40,6 +40,7 @@ func (d *load) deliverSpread(all *answer) {
 	shared, ids, err := d.readSpread(all.resp)
 	a := *all
 	for i := range d.riders {
+		d.prefetchAfter(i)
 		r, o := &d.riders[i], &d.outcomes[i]
 		switch {
 		case err != nil:
