@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -56,6 +57,7 @@ func TestSendsOfOneReadAreAnsweredAsIfEachCameAlone(t *testing.T) {
 		{topic: "T", body: "c", properties: id + "zero\x01\x00"},
 		{topic: "T", queue: 1, body: "d", properties: id, sysFlag: message.FlagCompressed},
 		{topic: "T", body: "delayed", properties: id + "DELAY\x0118"},
+		{topic: "T", body: "timed", properties: id + inAMinute + "WAIT\x01true"},
 		{topic: "T", queue: 3, body: "loose", properties: id + "WAIT\x01false"},
 	}
 	for _, line := range []string{"3.1", "4.9", "5.3"} {
@@ -137,6 +139,29 @@ func TestTheMessagesOfABatchKeepTheirOwnIDs(t *testing.T) {
 	})
 }
 
+// The memory of a request serves later ones, whose sizes differ.
+func TestLongSendsKeepTheirBodies(t *testing.T) {
+	o := small("4.9")
+	o.Store.FS, o.Store.Sync = faultfs.AsDisk(o.Store.FS), rocketstore.SyncGroup
+	inWorld(t, o, func(t *testing.T, w *world) {
+		var want, got []string
+		for range 3 {
+			var requests []*remoting.Command
+			for _, size := range []int{9000, 4097, 8192, 8193, 40_000, 65_536, 70_000, 5000, 33_000} {
+				body := strings.Repeat(string(rune('A'+len(want))), size)
+				want = append(want, body)
+				requests = append(requests, outgoing{topic: "T", body: string(batchBody(body, ""))}.request(remoting.SendBatchMessage))
+			}
+			w.together(requests...)
+		}
+		for r, err := range w.broker.Store().Messages("T", 0, 0) {
+			require.NoError(t, err)
+			got = append(got, string(r.Body))
+		}
+		require.Equal(t, want, got)
+	})
+}
+
 func TestSmallSendsDoNotOvertakeALargeOne(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		var requests []*remoting.Command
@@ -147,4 +172,36 @@ func TestSmallSendsDoNotOvertakeALargeOne(t *testing.T) {
 			require.Equal(t, strconv.Itoa(i), resp.Fields.Get("queueOffset"))
 		}
 	})
+}
+
+func TestTimedSendsOfOneReadArriveAtTheirTimeUnlessRecalled(t *testing.T) {
+	for _, line := range []string{"3.1", "4.9", "5.3"} {
+		o := small(line)
+		o.Store.FS, o.Store.Sync = faultfs.AsDisk(o.Store.FS), rocketstore.SyncGroup
+		inWorld(t, o, func(t *testing.T, w *world) {
+			var requests []*remoting.Command
+			for _, m := range []outgoing{
+				{body: "timed", properties: inAMinute},
+				{body: "recalled", properties: inAMinute},
+				{body: "refused", properties: "TIMER_DELAY_SEC\x01soon"},
+				{body: "delayed", properties: "DELAY\x013"},
+				{body: "plain"},
+			} {
+				m.topic = "T"
+				requests = append(requests, m.request(remoting.SendMessageV2))
+			}
+			var codes []int32
+			responses := w.together(requests...)
+			for _, resp := range responses {
+				codes = append(codes, resp.Code)
+			}
+			require.Equal(t, []int32{remoting.Success, remoting.Success, remoting.MessageIllegal, remoting.Success, remoting.Success}, codes)
+			w.peer().call(remoting.Success, remoting.RecallMessage, "topic", "T", "recallHandle", responses[1].Fields.Get("recallHandle"))
+			require.Equal(t, []string{"plain"}, w.bodiesAfter(time.Second, "T"), line)
+			w.stop()
+			w.start()
+			require.Equal(t, []string{"plain", "delayed"}, w.bodiesAfter(50*time.Second, "T"), line)
+			require.Equal(t, []string{"plain", "delayed", "timed"}, w.bodiesAfter(time.Minute, "T"), line)
+		})
+	}
 }

@@ -25,6 +25,9 @@ func (s *Store) PutRun(ctx context.Context, batch []*message.Message, stored fun
 		var a putProperties
 		err := s.admitToBatch(m, &a, batch[0])
 		if err == nil {
+			err = s.refuseWaiting(m, &a)
+		}
+		if err == nil {
 			err = c.Encode(a.asNewJob(m))
 		}
 		if err != nil {
@@ -58,15 +61,15 @@ func (s *Store) PutRun(ctx context.Context, batch []*message.Message, stored fun
 }
 
 // PutEach stores messages for any queues under one lock, in their order, and waits for one sync. It sets the outcome of each
-// message, and a refused one fails alone. Like PutBatch, it refuses delayed, timed and prepared messages, and a crash may keep
-// only the first ones.
-func (s *Store) PutEach(ctx context.Context, messages []message.Message, outcomes []change.Outcome) {
+// message, and a refused one fails alone. Like PutBatch, it refuses prepared messages, and a crash may keep only the
+// first ones. It takes delayed and timed messages only with later.
+func (s *Store) PutEach(ctx context.Context, messages []message.Message, outcomes []change.Outcome, later bool) {
 	defer s.encoder.Compacted.BeginPut().End()
 	c := s.encoder.NewChange()
 	defer c.Release()
 	c.Promise = change.Loose // unless a message waits
 	for i := range messages {
-		outcomes[i] = change.Outcome{Err: s.addPlain(ctx, c, &messages[i])}
+		outcomes[i] = change.Outcome{Err: s.addOne(ctx, c, &messages[i], later)}
 	}
 	c.Whole = true
 	if len(c.Runs) == 0 {
@@ -82,14 +85,24 @@ func (s *Store) PutEach(ctx context.Context, messages []message.Message, outcome
 	}
 }
 
-// addPlain adds a message that goes straight to its queue. After an error the change is as before.
-func (s *Store) addPlain(ctx context.Context, c *change.Change, m *message.Message) error {
+// addOne adds a message of PutEach. After an error the change is as before.
+func (s *Store) addOne(ctx context.Context, c *change.Change, m *message.Message, later bool) (err error) {
 	var a putProperties
 	if err := s.admitToBatch(m, &a, m); err != nil {
 		return err
 	}
+	if a.mayWait() && later {
+		var waiting waitingMessage
+		defer waiting.release()
+		m, err = s.schedule(m, &a, &waiting)
+	} else {
+		err = s.refuseWaiting(m, &a)
+	}
+	if err != nil {
+		return err
+	}
 	queue, err := s.encoder.Queue(m.Topic, m.QueueID)
-	if err == nil && a.light != "" { // now, so that a refused name fails this message alone
+	if err == nil && a.light != "" && a.wait == NoWait { // now, so that a refused name fails this message alone
 		err = s.encoder.ReserveFolders(m.Topic, a.light)
 	}
 	if err == nil {
@@ -114,6 +127,13 @@ func (s *Store) admitToBatch(m *message.Message, a *putProperties, first *messag
 		return &commitlog.LimitError{What: "batch", Text: "the message belongs to a different queue than the first"}
 	case m.SysFlag.Transaction() != 0 || a.prepares(m):
 		return &commitlog.LimitError{What: "batch", Text: "the message belongs to a transaction; put it alone"}
+	}
+	return nil
+}
+
+// refuseWaiting returns an error for a delayed or timed message.
+func (s *Store) refuseWaiting(m *message.Message, a *putProperties) error {
+	switch {
 	case s.delays.LevelOf(m.Topic, a.delay) > 0:
 		return &commitlog.LimitError{What: "batch", Text: "the message has the property " + message.PropertyDelay + "; put it alone"}
 	case a.wish.Due > 0:

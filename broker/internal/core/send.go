@@ -228,12 +228,7 @@ func (c *Sends) sendOne(ctx context.Context, s *SendRequest, userQueue int32, m 
 		how = assembly.Loose
 	}
 	stored, err := c.parts().Put(ctx, m, how)
-	res := rocketstore.PutResult(stored)
-	sent, err := c.countOne(m, userQueue, res, err, lacking)
-	if err == nil && s.timed {
-		sent.RecallHandle = c.recallHandle(s.Topic, &res)
-	}
-	return sent, err
+	return c.countOne(s, m, userQueue, rocketstore.PutResult(stored), err, lacking)
 }
 
 // complete checks a single message and gives it the properties to store. It reports whether it has dropped a WAIT that
@@ -253,13 +248,17 @@ func (c *Sends) complete(s *SendRequest, m *message.Message) (loose bool, err er
 }
 
 // countOne turns the outcome of a put into that of a send, and counts a stored message.
-func (c *Sends) countOne(m *message.Message, userQueue int32, res rocketstore.PutResult, err error, lacksSlave bool) (Sent, error) {
+func (c *Sends) countOne(s *SendRequest, m *message.Message, userQueue int32, res rocketstore.PutResult, err error, lacksSlave bool) (Sent, error) {
 	durability, err := outcome(err, lacksSlave)
 	if err != nil {
 		return Sent{}, err
 	}
 	c.traffic.CountSent(m.Topic, 1, len(m.Body), int64(res.Size))
-	return Sent{Durability: durability, IDs: res.MessageID(), UniqueKey: m.Property(message.PropertyUniqueKey), QueueID: userQueue, QueueOffset: res.QueueOffset}, nil
+	sent := Sent{Durability: durability, IDs: res.MessageID(), UniqueKey: m.Property(message.PropertyUniqueKey), QueueID: userQueue, QueueOffset: res.QueueOffset}
+	if s.timed {
+		sent.RecallHandle = c.recallHandle(s.Topic, &res)
+	}
+	return sent, nil
 }
 
 // plain reports whether a message is neither delayed nor prepared. The store rewrites the properties of those

@@ -18,6 +18,7 @@ import (
 type unpacked struct {
 	messages   []message.Message
 	pointers   []*message.Message
+	results    []rocketstore.PutResult
 	properties []byte // the properties of all messages point into it
 	spread     spread
 }
@@ -65,14 +66,14 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 			return Sent{}, err
 		}
 	}
-	results, err := c.store.PutBatch(ctx, u.pointers)
+	err = c.parts().PutRun(ctx, u.pointers, func(res change.Result) { u.results = append(u.results, rocketstore.PutResult(res)) })
 	durability, err := outcome(err, c.lacksSlave(u.pointers[0]))
 	if err != nil {
 		return Sent{}, err
 	}
-	ids, records := joinIDs(results)
-	c.traffic.CountSent(common.Topic, int64(len(results)), len(s.Body), records)
-	return Sent{Durability: durability, IDs: ids, UniqueKey: key, QueueID: common.QueueID, QueueOffset: results[0].QueueOffset}, nil
+	ids, records := joinIDs(u.results)
+	c.traffic.CountSent(common.Topic, int64(len(u.results)), len(s.Body), records)
+	return Sent{Durability: durability, IDs: ids, UniqueKey: key, QueueID: common.QueueID, QueueOffset: u.results[0].QueueOffset}, nil
 }
 
 // queueOfBatch returns the queue for the first priority in a batch, or else the named one.
@@ -121,7 +122,7 @@ func borrow(b []byte) message.Properties {
 func (c *Sends) release(u *unpacked) {
 	if len(u.messages) <= maxKeptBatch && len(u.properties) <= maxKeptBatch<<8 {
 		clear(u.messages)
-		u.messages, u.pointers, u.properties = u.messages[:0], u.pointers[:0], u.properties[:0]
+		u.messages, u.pointers, u.results, u.properties = u.messages[:0], u.pointers[:0], u.results[:0], u.properties[:0]
 		c.batches.Put(u)
 	}
 }

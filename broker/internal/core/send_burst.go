@@ -39,14 +39,13 @@ type burstSend struct {
 // NewBurst returns an empty burst.
 func (c *Core) NewBurst() *Burst { return &Burst{sends: c.Sends} }
 
-// MayJoinBurst reports whether a single message goes straight to its queue, and waits for the disk if the broker does.
+// MayJoinBurst reports whether a single message is neither prepared nor a retry, and waits for the disk if the broker does.
 func MayJoinBurst(topic string, flag message.SysFlag, p message.Properties) bool {
 	wait, _ := p.Get(message.PropertyWait)
 	if change.AsksNotToWait(wait, p) || flag.Transaction() != 0 || strings.HasPrefix(topic, names.RetryPrefix) {
 		return false
 	}
-	mayBeHeldBack := p.Mentions(message.PropertyDelay) || p.Mentions(timerPrefix) || p.Mentions(message.PropertyTransactionPrepared)
-	return !mayBeHeldBack
+	return !p.Mentions(message.PropertyTransactionPrepared)
 }
 
 // Add admits a send that may join a burst. Its body must stay valid until Store.
@@ -68,7 +67,7 @@ func (b *Burst) Store(ticket *sequencer.Ticket, done func(i int, sent Sent, err 
 		s, sent := &b.requests[i], Sent{}
 		if s.err == nil {
 			o := &b.outcomes[next]
-			sent, s.err = c.countOne(&b.messages[next], s.QueueID, rocketstore.PutResult(o.Result), o.Err, s.lacksSlave)
+			sent, s.err = c.countOne(&s.SendRequest, &b.messages[next], s.QueueID, rocketstore.PutResult(o.Result), o.Err, s.lacksSlave)
 			next++
 		}
 		c.releaseLight(&s.SendRequest, s.err == nil)
@@ -114,7 +113,7 @@ func (b *Burst) put(ticket *sequencer.Ticket, now time.Time) {
 		b.requests[i].err = b.check(&b.requests[i])
 	}
 	b.outcomes = slices.Grow(b.outcomes[:0], len(b.messages))[:len(b.messages)]
-	c.parts().PutEach(ctx, b.messages, b.outcomes)
+	c.parts().PutEach(ctx, b.messages, b.outcomes, true)
 }
 
 // check adds the message of a send, unless it is refused.

@@ -54,7 +54,7 @@ func (c *Sends) putSpread(ctx context.Context, s *SendRequest, u *unpacked) (Sen
 		w.sorted = append(w.sorted, u.messages[uint32(key)])
 	}
 	w.outcomes = append(w.outcomes[:0], make([]change.Outcome, len(w.sorted))...)
-	c.parts().PutEach(ctx, w.sorted, w.outcomes)
+	c.parts().PutEach(ctx, w.sorted, w.outcomes, false)
 	c.countSpread(s.Topic, w, &sent)
 	clear(w.sorted)
 	return sent, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// joinsBurst reports whether a request is a send of one plain message. A follower takes sends one by one.
+// joinsBurst reports whether a request is a send of one message that core.MayJoinBurst accepts. A follower takes sends one by one.
 func (f *Front) joinsBurst(req *remoting.Command) bool {
 	if f.Forwarder != nil || req.Code != remoting.SendMessageV2 && req.Code != remoting.SendMessage {
 		return false

@@ -204,7 +204,7 @@ func (w *world) putBurst() {
 		w.say("%v", m)
 	}
 	outcomes := make([]change.Outcome, len(burst))
-	(*assembly.Store)(w.store).PutEach(w.ctx, messages, outcomes)
+	(*assembly.Store)(w.store).PutEach(w.ctx, messages, outcomes, false)
 	for i, m := range burst {
 		w.answered(m, rocketstore.PutResult(outcomes[i].Result), outcomes[i].Err)
 	}

@@ -98,7 +98,7 @@ func TestAFastProducerStaysNearTheLimitOfItsTopic(t *testing.T) {
 		},
 		"the sends of a broker": func(d *depot, m *message.Message) error {
 			outcomes := make([]change.Outcome, 1)
-			(*assembly.Store)(d.Store).PutEach(d.Context(), []message.Message{*m}, outcomes)
+			(*assembly.Store)(d.Store).PutEach(d.Context(), []message.Message{*m}, outcomes, true)
 			return outcomes[0].Err
 		},
 		"Batch": func(d *depot, m *message.Message) error {
