@@ -32,9 +32,9 @@ type gathering struct {
 
 const (
 	leastPatience = 20 * time.Microsecond
-	mostPatience  = 500 * time.Microsecond
-	// maxYields ends the wait when the clock is frozen.
-	maxYields = 1 << 12
+	mostPatience  = time.Millisecond
+	// yieldTime is the least that a yield takes. Counting them ends the wait when the clock is frozen.
+	yieldTime = 50 * time.Nanosecond
 	// largeCrowd is the least number of writers that gain from two groups.
 	largeCrowd = 128
 	// writerTime is about how long one of them takes from its waking to its next wait.
@@ -56,7 +56,7 @@ func (g *gathering) gather(here *atomic.Int64) {
 		return
 	}
 	began, seen, limit := time.Now(), before, g.patience
-	for i := 0; i < maxYields && seen < want; i++ {
+	for i := 0; seen < want && time.Duration(i)*yieldTime < limit; i++ {
 		runtime.Gosched()
 		if now := here.Load(); now > seen {
 			seen, limit = now, max(limit, min(time.Since(began)+g.patience, g.took/2))
@@ -70,5 +70,5 @@ func (g *gathering) gather(here *atomic.Int64) {
 	} else {
 		g.patience /= 2
 	}
-	g.patience = max(g.patience, leastPatience, min(g.took/16, mostPatience))
+	g.patience = max(g.patience, leastPatience, min(g.took/16, mostPatience/2))
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"path/filepath"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,30 +17,57 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-// cluster is a name server, a broker and a producer in this process. They end with it.
+// cluster is a name server, a broker or a group, and a producer in this process. They end with it.
 type cluster struct {
 	nameServers []string
 	producer    *producer.Producer
 	body        []byte
 }
 
-// withBroker gives a benchmark a cluster that has the topic.
-func withBroker(work func(context.Context, *cluster) (float64, error)) func(context.Context, string) (float64, error) {
+// brokers describes a cluster.
+type brokers struct {
+	size, members int
+	synced        bool
+}
+
+// with gives a benchmark a cluster that has the topic.
+func (b brokers) with(work func(context.Context, *cluster) (float64, error)) func(context.Context, string) (float64, error) {
 	return func(ctx context.Context, dir string) (float64, error) {
 		names, err := startNameServer(ctx)
 		if err != nil {
 			return 0, err
 		}
-		c := &cluster{nameServers: []string{names}, body: newSender(small).Body}
-		o := broker.Options{Name: "a", Port: -1, Dir: dir, NameServers: c.nameServers, Store: *unsynced()}
-		if _, err := broker.Start(ctx, &o); err != nil {
-			return 0, err
+		c := &cluster{nameServers: []string{names}, body: newSender(b.size).Body}
+		o := broker.Options{Name: "a", Port: -1, Dir: dir, NameServers: c.nameServers, Store: *storeOptions(b.synced)}
+		if b.members == 1 {
+			_, err = broker.Start(ctx, &o)
+		} else {
+			err = startMembers(ctx, o, b.members)
 		}
-		if err := c.startProducer(ctx); err != nil {
+		if err == nil {
+			err = c.startProducer(ctx)
+		}
+		if err != nil {
 			return 0, err
 		}
 		return work(ctx, c)
 	}
+}
+
+// startMembers takes fixed ports, because the members must know each other before they listen.
+func startMembers(ctx context.Context, o broker.Options, n int) error {
+	const firstPort = 20911
+	for i := range n {
+		o.Peers = append(o.Peers, "127.0.0.1:"+strconv.Itoa(firstPort+10*i))
+	}
+	for i, self := range o.Peers {
+		own := o
+		own.Self, own.Port, own.Dir = self, 0, filepath.Join(o.Dir, strconv.Itoa(i))
+		if _, err := broker.StartMember(ctx, &own); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func startNameServer(ctx context.Context) (address string, _ error) {

@@ -3,7 +3,7 @@
 //	headline                  lists the benchmarks
 //	headline NAME DIR         runs one in an empty directory, and prints its rate per second
 //
-// The script builds this same source with the library of each commit. So it may use only exported names that v0.3.0 has.
+// The script builds this same source with the library of each commit. So it may use only exported names that v0.5.0 has.
 // It also names the sync policy of each store, because the default differs between releases.
 // Only the benchmarks named "synced" wait for the disk.
 package main
@@ -27,17 +27,25 @@ type benchmark struct {
 
 func benchmarks() []benchmark {
 	return []benchmark{
+		{"synced-1", puts{size: large, writers: 1, synced: true}.run},
+		{"synced-16", puts{size: large, writers: 16, synced: true}.run},
+		{"synced-64", puts{size: large, writers: 64, synced: true}.run},
+		{"synced-256", puts{size: large, writers: 256, synced: true}.run},
+		{"synced-1024", puts{size: large, writers: 1024, synced: true}.run},
+		{"synced-send-1k", brokers{size: large, members: 1, synced: true}.with(sends)},
+		{"synced-send-128", brokers{size: small, members: 1, synced: true}.with(sends)},
+		{"synced-members", brokers{size: large, members: 3, synced: true}.with(sends)},
+		{"synced-handler", withWorkers(handlerStarts)},
+		{"synced-ackin", withWorkers(ackIns)},
 		{"put-128", puts{size: small, writers: 1}.run},
 		{"put-1k", puts{size: large, writers: 1}.run},
-		{"synced-1", puts{size: large, writers: 1, synced: true}.run},
-		{"synced-64", puts{size: large, writers: 64, synced: true}.run},
 		{"get", withMessages(gets)},
 		{"query", withMessages(queries)},
 		{"jobs", withMessages(jobs)},
 		{"recovery", recovery},
-		{"broker-send", withBroker(sends)},
-		{"broker-send-one", withBroker(loneSends)},
-		{"broker-read", withBroker(reads)},
+		{"broker-send", brokers{size: small, members: 1}.with(sends)},
+		{"broker-send-one", brokers{size: small, members: 1}.with(loneSends)},
+		{"broker-read", brokers{size: small, members: 1}.with(reads)},
 	}
 }
 

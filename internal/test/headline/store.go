@@ -25,8 +25,13 @@ const (
 	batch        = 32        // messages of one read
 )
 
-// unsynced returns the options of a store whose puts do not wait for the disk.
-func unsynced() *rocketstore.Options { return &rocketstore.Options{Sync: rocketstore.SyncInterval} }
+// storeOptions returns the options of a store whose puts wait for the disk, or do not.
+func storeOptions(synced bool) *rocketstore.Options {
+	if synced {
+		return &rocketstore.Options{Sync: rocketstore.SyncGroup}
+	}
+	return &rocketstore.Options{Sync: rocketstore.SyncInterval}
+}
 
 // sender makes messages with a tag and a key.
 type sender struct{ message.Message }
@@ -51,11 +56,7 @@ type puts struct {
 }
 
 func (p puts) run(ctx context.Context, dir string) (rate float64, err error) {
-	o := unsynced()
-	if p.synced {
-		o.Sync = rocketstore.SyncGroup
-	}
-	store, err := rocketstore.Open(dir, o)
+	store, err := rocketstore.Open(dir, storeOptions(p.synced))
 	if err != nil {
 		return 0, err
 	}
@@ -94,7 +95,7 @@ func awaitDispatch(ctx context.Context, store *rocketstore.Store) error {
 // withMessages gives a benchmark a store whose messages are cached and on the disk. It returns its number of operations.
 func withMessages(work func(context.Context, *rocketstore.Store) (int, error)) func(context.Context, string) (float64, error) {
 	return func(ctx context.Context, dir string) (float64, error) {
-		store, err := rocketstore.Open(dir, unsynced())
+		store, err := rocketstore.Open(dir, storeOptions(false))
 		if err != nil {
 			return 0, err
 		}
@@ -149,14 +150,14 @@ func queries(ctx context.Context, store *rocketstore.Store) (int, error) {
 
 // jobs lets some workers receive and acknowledge all messages.
 func jobs(ctx context.Context, store *rocketstore.Store) (int, error) {
-	const workers = 4
+	const receivers = 4
 	q, err := workqueue.Open(store, topic, "workers", nil)
 	if err != nil {
 		return 0, err
 	}
-	n, err := together(workers, func(int) (done int, _ error) {
-		for done < stored/workers {
-			received, err := q.Receive(ctx, min(batch, stored/workers-done))
+	n, err := together(receivers, func(int) (done int, _ error) {
+		for done < stored/receivers {
+			received, err := q.Receive(ctx, min(batch, stored/receivers-done))
 			for _, job := range received {
 				err = errors.Join(err, job.Ack(ctx))
 			}
@@ -180,7 +181,7 @@ func recovery(ctx context.Context, dir string) (float64, error) {
 		return 0, err
 	}
 	began := time.Now()
-	store, err := rocketstore.Open(dir, unsynced())
+	store, err := rocketstore.Open(dir, storeOptions(false))
 	if err != nil {
 		return 0, err
 	}
