@@ -37,13 +37,15 @@ const (
 	yieldTime = 50 * time.Nanosecond
 	// largeCrowd is the least number of writers that gain from two groups.
 	largeCrowd = 128
-	// writerTime is about how long one of them takes from its waking to its next wait.
-	writerTime = 4 * time.Microsecond
+	// writerTime is about how long one of them takes from its waking to its next wait, with the write of its record.
+	writerTime = 8 * time.Microsecond
+	// slowSync is the time of a sync from which one group is always better.
+	slowSync = 5 * time.Millisecond
 )
 
 // quorum returns the number of waiters for which a sync waits.
 func (g *gathering) quorum() int64 {
-	if g.crowd >= largeCrowd && time.Duration(g.crowd)*writerTime > g.took {
+	if g.crowd >= largeCrowd && g.took < min(time.Duration(g.crowd)*writerTime, slowSync) {
 		return g.crowd / 3
 	}
 	return g.crowd

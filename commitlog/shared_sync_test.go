@@ -132,7 +132,7 @@ func TestLargeCrowdsTakeTurnsOnlyOnAFastDisk(t *testing.T) {
 		{1, 200 * time.Microsecond, true},
 		{16, 200 * time.Microsecond, true},
 		{1024, 2 * time.Millisecond, false},
-		{1024, 10 * time.Millisecond, true},
+		{1024, 6 * time.Millisecond, true},
 	} {
 		require.Equal(t, tt.all, commitlog.Quorum(tt.writers, tt.sync) == tt.writers, "%+v", tt)
 	}
