@@ -45,7 +45,8 @@ const (
 
 // quorum returns the number of waiters for which a sync waits.
 func (g *gathering) quorum() int64 {
-	if g.crowd >= largeCrowd && g.took < min(time.Duration(g.crowd)*writerTime, slowSync) {
+	worthOverlapping := 0 < g.took && g.took < min(time.Duration(g.crowd)*writerTime, slowSync)
+	if g.crowd >= largeCrowd && worthOverlapping {
 		return g.crowd / 3
 	}
 	return g.crowd
