@@ -47,8 +47,8 @@ func TestLaterDeliveriesLeaveRoomForTheOldestSegment(t *testing.T) {
 		if hasShare {
 			c.settle(d)
 		}
-		d.expire(rocketstore.ExpireOptions{Files: 5})
-		require.EqualValues(d, 5*depotSegment, d.start())
+		done := d.expire(rocketstore.ExpireOptions{Files: 5})
+		require.EqualValues(d, 5*depotSegment, done.LogStart) // with that room, the store goes on by itself
 		if !hasShare {
 			d.disk.Limit(0)
 			c.settle(d)
