@@ -3,9 +3,8 @@ package workload
 import (
 	"encoding/binary"
 	"math/rand/v2"
-	"unsafe"
 
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 )
 
 const (
@@ -31,13 +30,12 @@ type Noise struct {
 // NewNoise returns the bytes for one of several writers, whose writes have at most longest bytes. Each seed gives other bytes.
 func NewNoise(seed uint64, longest, writers int) *Noise {
 	size := max(longest, min(onePool, allPools/writers))
-	pool := make([]byte, size+mappedfile.PageSize)
-	skip := -uintptr(unsafe.Pointer(&pool[0])) % mappedfile.PageSize
+	pool := fileinfo.AlignedBuffer(size)[:size]
 	var key [32]byte
 	binary.LittleEndian.PutUint64(key[:], seed)
 	random := rand.NewChaCha8(key)
 	_, _ = random.Read(pool) // never fails
-	return &Noise{pool: pool[skip:][:size], number: random.Uint64()}
+	return &Noise{pool: pool, number: random.Uint64()}
 }
 
 // Noises returns the bytes for each writer. They differ from those of all earlier runs, which the disk may still hold.
