@@ -12,14 +12,14 @@ type waiter struct {
 	deadline time.Time
 	woken    chan struct{} // buffered, so that sending never blocks
 
-	// Whoever takes the waiter off the list sets these before it is woken.
+	// wakeAll sets these before it wakes the waiter.
 	err  error
 	next [2]*waiter
 }
 
 func newWaiter() any { return &waiter{woken: make(chan struct{}, 1)} }
 
-// wakeAll gives waiters their result. They may be reused as soon as it has returned.
+// wakeAll gives waiters their result. It does not keep the slice.
 func wakeAll(err error, group ...*waiter) {
 	if len(group) == 0 {
 		return
@@ -37,7 +37,7 @@ func (w *waiter) await() error {
 	return w.passOn()
 }
 
-// passOn follows the receiving from woken. It wakes the next waiters, and returns the result.
+// passOn wakes the next waiters, and returns the result. The caller has received from woken.
 func (w *waiter) passOn() error {
 	for i, next := range w.next {
 		if next != nil {

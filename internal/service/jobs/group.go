@@ -56,7 +56,7 @@ type Group struct {
 	listed      listed
 	lacksHabits bool // its new habits are not in the log, so they cannot wait for a tick
 
-	written int64         // physical offset after the last stored edit; whoever answers a caller waits for its sync, without mu
+	written int64         // physical offset after the last stored edit; an answer waits for its sync, without mu
 	writes  int           // edits in progress
 	pauses  int           // while it is not 0, users start no edits
 	changed chan struct{} // closed when an edit or a pause ends; nil without waiters
