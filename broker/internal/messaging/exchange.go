@@ -14,7 +14,8 @@ import (
 // exchange is one gRPC call, from its first frame until its last is written. It is also the call's context.
 type exchange struct {
 	context.Context
-	link *link
+	link   *link
+	number int64 // orders the calls of a server by their arrival
 	// proof is used by the handler's goroutine.
 	proof proof
 
@@ -51,6 +52,7 @@ func beginExchange(ctx context.Context, info *tap.Info) (context.Context, error)
 	l := p.AuthInfo.(*link)
 	e := l.newest
 	l.newest, e.Context, e.proof = nil, ctx, readProof(info.Header)
+	e.number = l.arrivals.Add(1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.add(callSize + max(size-usualHeaders, 0) - rawHeaders)

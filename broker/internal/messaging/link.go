@@ -38,12 +38,13 @@ type Visitor interface {
 type linker struct {
 	credentials.TransportCredentials
 	strangers *budget.Pool
+	arrivals  *atomic.Int64
 }
 
 func (k linker) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	l := &link{
 		Conn: c, buffered: bufio.NewReaderSize(c, 32<<10), in: frameScanner{skip: prefaceSize}, turn: make(chan struct{}, 1),
-		calls: map[uint32]*exchange{},
+		calls: map[uint32]*exchange{}, arrivals: k.arrivals,
 	}
 	l.share = k.strangers.Open(func() { l.evict(errStrangers) })
 	return l, l, nil
@@ -54,6 +55,7 @@ func (k linker) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, err
 type link struct {
 	net.Conn
 	turn              chan struct{} // see readInTurn
+	arrivals          *atomic.Int64 // counts the calls of all links
 	signedIn, evicted atomic.Bool
 	out               frameScanner // used by the writing goroutine
 

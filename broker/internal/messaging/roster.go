@@ -47,10 +47,10 @@ type client struct {
 	alive context.Context
 	end   context.CancelCauseFunc
 
-	from   atomic.Pointer[origin]    // its latest connection
-	stream atomic.Pointer[telemetry] // its latest stream, or nil
-	role   atomic.Pointer[role]      // never nil; stored under joinMu
-	joinMu sync.Mutex
+	from    atomic.Pointer[origin] // its latest connection
+	streams openStreams
+	role    atomic.Pointer[role] // never nil; stored under joinMu
+	joinMu  sync.Mutex
 
 	// Guarded by the roster's lock.
 	expiry *time.Timer

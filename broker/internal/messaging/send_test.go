@@ -269,6 +269,27 @@ func TestChecksGoToTheSenderFirstAndThenToProducersOfTheTopic(t *testing.T) {
 	}
 }
 
+// The Python client may replace a stream before the broker has read its settings. It then sends none for five minutes.
+func TestChecksUseTheOpenStreamThatBeganLast(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *testBroker) {
+		const topic = "TRANSACTION"
+		u := b.user("a", "")
+		older := must(u.rpc.Telemetry(u.ctx))
+		newer := must(u.rpc.Telemetry(u.ctx))
+		settle()
+		require.NoError(t, older.Send(&pb.TelemetryCommand{Command: &pb.TelemetryCommand_Settings{Settings: publishing(topic)}}))
+		require.NotNil(t, must(older.Recv()).GetSettings())
+		u.send(newMessage(topic, "open"))
+		for _, stream := range []pb.MessagingService_TelemetryClient{newer, older} {
+			check := must(stream.Recv()).GetRecoverOrphanedTransactionCommand()
+			require.Equal(t, "open", string(check.Message.Body))
+			require.NoError(t, stream.CloseSend())
+		}
+	}, func(b *testBroker) {
+		b.options.Checks = rocketstore.Checks{Every: 5 * time.Second, MinAge: time.Second}
+	})
+}
+
 func TestSendsReachLiteTopicsAndLightQueues(t *testing.T) {
 	withBroker(t, func(t *testing.T, b *testBroker) {
 		b.saveTopic("Chat", 6, map[string]string{"+message.type": typeLite})

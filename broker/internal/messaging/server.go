@@ -2,6 +2,7 @@ package messaging
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -27,8 +28,9 @@ const (
 
 // ServerOptions returns what a server of a [Service] needs.
 func ServerOptions() []grpc.ServerOption {
+	links := linker{insecure.NewCredentials(), &budget.Pool{Limit: budget.StrangerBytes}, new(atomic.Int64)}
 	return []grpc.ServerOption{
-		grpc.Creds(linker{insecure.NewCredentials(), &budget.Pool{Limit: budget.StrangerBytes}}), grpc.ReadBufferSize(0), grpc.InTapHandle(beginExchange),
+		grpc.Creds(links), grpc.ReadBufferSize(0), grpc.InTapHandle(beginExchange),
 		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxHeaderListSize(maxHeaders), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
 		grpc.NumStreamWorkers(workers), grpc.WaitForHandlers(true), grpc.ForceServerCodecV2(newCodec()),

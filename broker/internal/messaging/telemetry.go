@@ -1,8 +1,11 @@
 package messaging
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,8 +20,38 @@ import (
 // telemetry is one open stream. A writer goroutine keeps a client that does not read from blocking the broker.
 type telemetry struct {
 	stream pb.MessagingService_TelemetryServer
+	number int64                     // of its exchange
 	queue  chan *pb.TelemetryCommand // to the writer; nil ends it
 	stuck  atomic.Bool               // the last check waited in vain
+}
+
+// openStreams are the streams of one client, which reads the one that it has opened last. The Python client leaves a replaced
+// stream open, and its settings may arrive there after the new stream has begun.
+type openStreams struct {
+	mu  sync.Mutex
+	all []*telemetry
+}
+
+func (o *openStreams) add(t *telemetry) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.all = append(o.all, t)
+}
+
+func (o *openStreams) remove(t *telemetry) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.all = slices.DeleteFunc(o.all, func(open *telemetry) bool { return open == t })
+}
+
+// latest returns the stream that the client reads, or nil.
+func (o *openStreams) latest() *telemetry {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.all) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(o.all, func(a, b *telemetry) int { return cmp.Compare(a.number, b.number) })
 }
 
 // Telemetry answers each of a client's settings, and carries transaction checks to it.
@@ -34,7 +67,7 @@ func (s *Service) serveTelemetry(stream pb.MessagingService_TelemetryServer) err
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
 	defer context.AfterFunc(s.running, func() { end(errStopping) })()
-	t := &telemetry{stream: stream, queue: make(chan *pb.TelemetryCommand)}
+	t := &telemetry{stream: stream, number: exchangeOf(ctx).number, queue: make(chan *pb.TelemetryCommand)}
 	// The writer and the reader end with the stream, which ends when this method returns. Neither uses the core.
 	go t.write()
 
@@ -78,18 +111,19 @@ func (s *Service) serveTelemetry(stream pb.MessagingService_TelemetryServer) err
 			if result != statusOK {
 				return t.refuse(ctx, result)
 			}
-			if current.stream.Load() != t {
+			if current != c {
 				detach()
-				detach = t.attach(current, end)
+				c = current
+				detach = t.attach(c, end)
 			}
 			send(next)
 		}
 	}
 }
 
-// attach makes this the stream of a client, and ends it if the client falls silent or shuts down.
+// attach makes this a stream of a client, and ends it if the client falls silent or shuts down.
 func (t *telemetry) attach(c *client, end context.CancelCauseFunc) (detach func()) {
-	c.stream.Store(t)
+	c.streams.add(t)
 	stop := context.AfterFunc(c.alive, func() {
 		why := context.Cause(c.alive)
 		if errors.Is(why, errTerminated) {
@@ -99,7 +133,7 @@ func (t *telemetry) attach(c *client, end context.CancelCauseFunc) (detach func(
 	})
 	return func() {
 		stop()
-		c.stream.CompareAndSwap(t, nil)
+		c.streams.remove(t)
 	}
 }
 

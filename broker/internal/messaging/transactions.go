@@ -69,7 +69,7 @@ var (
 
 // CheckTransaction puts a check on the client's telemetry stream.
 func (c *client) CheckTransaction(_ context.Context, check *clients.Check) error {
-	t, r := c.stream.Load(), check.Record
+	t, r := c.streams.latest(), check.Record
 	switch {
 	case t == nil:
 		return errNoStream
