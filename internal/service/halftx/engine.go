@@ -173,6 +173,7 @@ func (e *Engine) End(ctx context.Context, t transaction.End) (change.Result, err
 		return change.Result{}, err
 	}
 	ctx = context.WithoutCancel(ctx) // a partly written end is worse than a late end
+	replaced := e.set.replacedBy(h.Number)
 	res, committed := e.set.committed(h.Number)
 	switch {
 	case committed: // its op message could not be written last time
@@ -188,13 +189,19 @@ func (e *Engine) End(ctx context.Context, t transaction.End) (change.Result, err
 	if committed && !t.Commit {
 		return change.Result{}, transaction.ErrAlreadyEnded
 	}
-	if h.Number != t.Number && t.Number >= e.set.progress().Half {
-		// The transaction has ended, but a real broker would still ask about the older copy.
-		if err := e.op(ctx, t.Number, t.PreparedOffset); err != nil {
-			e.logger.Warn("op message for an older copy of a half message not written", "offset", t.Number, "err", err)
+	e.endReplaced(ctx, replaced, h.PhysicalOffset)
+	return res, nil
+}
+
+// endReplaced stores op messages for the older copies of a transaction that has ended. RocketMQ would ask about each one that
+// the saved progress has not passed, and deliver the message again.
+func (e *Engine) endReplaced(ctx context.Context, numbers []int64, physical int64) {
+	for _, number := range numbers {
+		if err := e.op(ctx, number, physical); err != nil {
+			e.logger.Warn("op message for an older copy of a half message not written", "offset", number, "err", err)
+			return
 		}
 	}
-	return res, nil
 }
 
 // followCopy redirects a request whose half message retention has deleted to the copy that carries the transaction on.

@@ -143,6 +143,7 @@ func (e *Engine) Save() error {
 		if e.pendingEnd > 0 && e.store.Reader().Flushed() >= e.pendingEnd {
 			e.setStored(names.HalfTopic, e.pending.Half)
 			e.setStored(names.OpTopic, e.pending.Op)
+			e.set.setStored(e.pending.Half)
 			e.pendingEnd = 0
 		}
 		if e.pendingEnd > 0 {

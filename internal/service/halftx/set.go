@@ -33,6 +33,8 @@ type halfSet struct {
 	mu       sync.Mutex  // guards all below
 	open     *halves.Set
 	ends     map[int64]change.Result // by number: outcomes that lack their op messages
+	replaced map[int64][]int64       // by number: the older copies, unless the stored progress had passed them
+	stored   int64                   // that progress in the half topic
 	readHalf int64                   // next queue offset of the half topic to read
 	readOps  int64                   // next queue offset of the op topic to read
 	ownHalf  map[int64]struct{}      // own half messages at or after readHalf
@@ -57,6 +59,7 @@ func (s *halfSet) restart(from halves.Progress) {
 	defer s.mu.Unlock()
 	s.open, s.ends, s.ownHalf, s.ownOps = halves.NewSet(), map[int64]change.Result{}, map[int64]struct{}{}, map[int64]int64{}
 	s.readHalf, s.readOps, s.buckets, s.unreadable = from.Half, from.Op, nil, nil
+	s.replaced, s.stored = map[int64][]int64{}, from.Half
 	s.loaded.Store(false)
 }
 
@@ -68,7 +71,32 @@ func (s *halfSet) put(h halves.Half) {
 		return // it was read meanwhile
 	}
 	s.ownHalf[h.Number] = struct{}{}
-	s.open.Add(&h)
+	s.add(&h)
+}
+
+// add inserts a half message instead of its older copy. The caller holds mu.
+func (s *halfSet) add(h *halves.Half) {
+	older := s.open.Add(h)
+	if older == nil {
+		return
+	}
+	numbers := append(s.replaced[older.Number], older.Number)
+	delete(s.replaced, older.Number)
+	s.replaced[h.Number] = slices.DeleteFunc(numbers, func(n int64) bool { return n < s.stored })
+}
+
+// replacedBy returns the older copies of an open half message.
+func (s *halfSet) replacedBy(number int64) []int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.replaced[number])
+}
+
+// setStored notes the stored progress in the half topic.
+func (s *halfSet) setStored(number int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stored = number
 }
 
 // read records a half message read from the topic. h is nil for a filler or an unreadable message.
@@ -79,7 +107,7 @@ func (s *halfSet) read(at int64, h *halves.Half, unreadable bool) {
 	if _, known := s.ownHalf[at]; known { // put recorded it meanwhile
 		delete(s.ownHalf, at)
 	} else if h != nil {
-		s.open.Add(h)
+		s.add(h)
 	} else if unreadable {
 		s.unreadable = append(s.unreadable, at)
 	}
@@ -125,8 +153,9 @@ func (s *halfSet) nextHalf(end int64) (int64, bool) {
 func (s *halfSet) removeEnded(number, op int64) int64 {
 	greatest := s.open.End(number, op)
 	for _, n := range [...]int64{number, greatest} {
-		if len(s.ends) > 0 && s.open.Get(n) == nil {
+		if len(s.ends)+len(s.replaced) > 0 && s.open.Get(n) == nil {
 			delete(s.ends, n)
+			delete(s.replaced, n)
 		}
 	}
 	return greatest

@@ -25,19 +25,20 @@ func NewSet() *Set {
 	}
 }
 
-// Add inserts a half message instead of its older copy.
-func (s *Set) Add(h *Half) {
-	if other, ok := s.byKey[h.Key]; ok {
-		if other.Number > h.Number {
-			return
+// Add inserts a half message instead of its older copy, and returns that copy or nil.
+func (s *Set) Add(h *Half) (older *Half) {
+	if older = s.byKey[h.Key]; older != nil {
+		if older.Number > h.Number {
+			return nil
 		}
-		s.Remove(other)
+		s.Remove(older)
 	}
 	s.open.ReplaceOrInsert(h)
 	s.byKey[h.Key], s.byAt[h.PhysicalOffset] = h, h
 	if h.First >= 0 {
 		s.byFirst[h.First] = h
 	}
+	return older
 }
 
 // Remove deletes a half message of the set.

@@ -192,24 +192,27 @@ func TestLateEndOfAnOlderCopyEndsTheNewest(t *testing.T) {
 		_, err = s.EndTransaction(t.Context(), endOf(r, true))
 		require.ErrorIs(t, err, rocketstore.ErrAlreadyEnded)
 	}
-	require.Equal(t, []string{"1"}, opBodies(t, s)) // 0 is before the progress
+	require.Equal(t, []string{"1", "0"}, opBodies(t, s))
 	require.Equal(t, []string{"a"}, bodies(t, s, "T", 3))
 	require.NoError(t, s.Abandon())
 	s = inMemory(t, fsys, "")
 	require.Empty(t, openSet(t, s))
 }
 
-// After an earlier open transaction, the older copy gets an op message too, because a real broker would check it again.
-func TestLateEndNamesTheOlderCopyForARealBroker(t *testing.T) {
+// RocketMQ would ask about each copy after the saved progress, and the end of a broker group or a kill may leave that behind.
+func TestAnEndNamesTheOlderCopiesThatTheStoredProgressHadNotPassed(t *testing.T) {
 	s := inMemory(t, memfs.New(), "4.9")
-	foreignHalf(t, s, "other")
-	first := foreignHalf(t, s, "a")
+	foreignHalf(t, s, "a")
 	foreignHalf(t, s, "a", message.PropertyTransactionCheckTimes, "1")
-	require.Len(t, openSet(t, s), 2)
-	_, err := s.EndTransaction(t.Context(), endOf(first, false))
-	require.NoError(t, err)
-	require.Equal(t, []string{"2", "1"}, opBodies(t, s))
 	require.Len(t, openSet(t, s), 1)
+	require.NoError(t, s.Sync())
+	require.NoError(t, s.SaveConsumerOffsets())
+	foreignHalf(t, s, "a", message.PropertyTransactionCheckTimes, "2")
+	newest := foreignHalf(t, s, "a", message.PropertyTransactionCheckTimes, "3")
+	_, err := s.EndTransaction(t.Context(), endOf(newest, true))
+	require.NoError(t, err)
+	require.Equal(t, []string{"3", "1", "2"}, opBodies(t, s))
+	require.Empty(t, openSet(t, s))
 }
 
 // Ending the newest copy ends the older copies, whatever the stored progress is.
