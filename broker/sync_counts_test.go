@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/client/pendingadmin"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -84,6 +86,8 @@ var syncCounts = []struct {
 		timers := b.fill("TIMER_DELAY_SEC\x013600\x02")
 		return b.byMany(func(i int) error { return b.store.CancelTimer(b.ctx, timers[i].PhysicalOffset) })
 	}},
+	{"pending commit", 4, 22, func(b *bulk) func() { return b.changePending(pendingadmin.Commit, preparedProperties) }},
+	{"pending cancel", 4, 22, func(b *bulk) func() { return b.changePending(pendingadmin.Cancel, "TIMER_DELAY_SEC\x013600\x02") }},
 	{"64 callers of Trim", 4, 62, func(b *bulk) func() {
 		b.fill("")
 		return b.byMany(func(i int) error { return b.store.Trim(b.ctx, "T", 0, int64(i+1)) })
@@ -304,6 +308,20 @@ func (b *bulk) fill(p message.Properties) (all []rocketstore.PutResult) {
 	}
 	b.ok(b.store.Sync())
 	return all
+}
+
+func (b *bulk) changePending(verb string, p message.Properties) func() {
+	store, request := (*assembly.Store)(b.store), &pendingadmin.Request{Verb: verb}
+	for _, r := range b.fill(p) {
+		request.Targets = append(request.Targets, pendingadmin.Target{
+			PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp, StoreHost: r.StoreHost.String(),
+		})
+	}
+	return func() {
+		results, err := pendingadmin.Run(b.ctx, store, request)
+		b.ok(err)
+		require.Equal(b.t, slices.Repeat([]pendingadmin.Result{{Status: pendingadmin.Done}}, b.n), results)
+	}
 }
 
 func (b *bulk) commit(add func(*rocketstore.Batch)) {

@@ -170,3 +170,8 @@ func (s *Store) CancelTimer(ctx context.Context, offset int64) error {
 	}
 	return s.timers.Cancel(ctx, offset)
 }
+
+// StartCancelTimer is CancelTimer within [Store.Durably], which waits for the disk.
+func (s *Store) StartCancelTimer(ctx context.Context, offset int64) error {
+	return s.timers.StartCancel(ctx, offset)
+}

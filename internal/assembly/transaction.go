@@ -28,6 +28,15 @@ func (e Engine) String() string { return [...]string{"by directory", "stateTable
 
 // EndTransaction is rocketstore.Store.EndTransaction.
 func (s *Store) EndTransaction(ctx context.Context, e transaction.End) (change.Result, error) {
+	res, err := s.StartEndTransaction(ctx, e)
+	if err == nil || errors.Is(err, transaction.ErrAlreadyEnded) {
+		err = cmp.Or(s.writer.AwaitSync(ctx, service.AllChanges), err)
+	}
+	return res, err
+}
+
+// StartEndTransaction is EndTransaction within [Store.Durably], which waits for the disk.
+func (s *Store) StartEndTransaction(ctx context.Context, e transaction.End) (change.Result, error) {
 	if err := s.CheckWritable(); err != nil {
 		return change.Result{}, err
 	}
@@ -39,9 +48,6 @@ func (s *Store) EndTransaction(ctx context.Context, e transaction.End) (change.R
 		res, err = s.engine.End(ctx, e)
 		return err
 	})
-	if err == nil || errors.Is(err, transaction.ErrAlreadyEnded) {
-		err = cmp.Or(s.writer.AwaitSync(ctx, service.AllChanges), err)
-	}
 	return res, err
 }
 

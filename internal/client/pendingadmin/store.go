@@ -84,9 +84,9 @@ func (r *run) begin(ctx context.Context, i int, t *Target) Result {
 		group := string(message.Lookup(rec.Properties, message.PropertyProducerGroup))
 		end := transaction.End{ProducerGroup: group, PreparedOffset: rec.PhysicalOffset, Number: rec.QueueOffset}
 		end.Commit = r.verb == Commit && !t.Delivered
-		_, err = r.store.EndTransaction(ctx, end)
+		_, err = r.store.StartEndTransaction(ctx, end)
 	case string(rec.Topic) == names.TimerTopic && r.verb == Cancel:
-		err = r.store.CancelTimer(ctx, rec.PhysicalOffset)
+		err = r.store.StartCancelTimer(ctx, rec.PhysicalOffset)
 	default:
 		err = r.noteWork(i, t, &rec)
 	}

@@ -20,6 +20,15 @@ import (
 
 // Cancel ends the timer whose first or present record is at a physical offset.
 func (s *Service) Cancel(ctx context.Context, offset int64) error {
+	return s.cancel(ctx, offset, change.Awaited)
+}
+
+// StartCancel is Cancel for a caller that waits for the disk itself.
+func (s *Service) StartCancel(ctx context.Context, offset int64) error {
+	return s.cancel(ctx, offset, change.Started)
+}
+
+func (s *Service) cancel(ctx context.Context, offset int64, promise change.Promise) error {
 	if err := s.store.Reader().Unstage(offset); err != nil {
 		return err
 	}
@@ -55,7 +64,7 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 	// Either answer must be durable, and come from a store that still leads. An empty change shows both, and holds up no timer.
 	c := s.store.Encoder().NewChange()
 	defer c.Release()
-	c.Whole, c.Promise = true, change.Awaited
+	c.Whole, c.Promise = true, promise
 	return cmp.Or(s.store.Apply(ctx, c), err)
 }
 
