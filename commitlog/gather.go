@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // gathering delays a sync until the writers of the last one are back. Suppose that a sync takes 4 ms, and that A, B and C append
@@ -22,12 +24,25 @@ import (
 // takes longer than a sync, a third of them is enough to start one (quorum). The others append during it.
 //
 // The writers may never come back. So gather gives up when none has come for some time (patience), or after half the time of a sync.
-// The patience grows while it helps, and shrinks otherwise. It stays longer on a slow disk: writers that do some work between
-// their appends would else never come back in time to make it grow.
+// The patience grows while it helps, and shrinks otherwise.
+//
+// It waits by yielding, because a timer takes a millisecond. After a slow sync it can afford that, and then goes on in its sleep.
+// Clients of a broker need that time to come back, and they need the processor.
 type gathering struct {
 	crowd    int64         // number of waiters, served or not, when the last sync ended
 	took     time.Duration // by that sync
 	patience time.Duration
+	step     *time.Timer // of sleep
+
+	// The waiters use these too.
+	here      atomic.Int64  // their number
+	sleepsFor atomic.Int64  // the number that ends a sleep, or 0
+	complete  chan struct{} // signals that it is reached
+}
+
+func (g *gathering) init() {
+	g.complete, g.step = make(chan struct{}, 1), time.NewTimer(time.Hour)
+	g.step.Stop()
 }
 
 const (
@@ -52,16 +67,34 @@ func (g *gathering) quorum() int64 {
 	return g.crowd
 }
 
-// gather yields until enough waiters are here, or it gives up.
-func (g *gathering) gather(here *atomic.Int64) {
-	want, before := g.quorum(), here.Load()
-	if before >= want {
+// count notes the number of waiters. The caller holds the lock of their list.
+func (g *gathering) count(waiters int) {
+	g.here.Store(int64(waiters))
+	if want := g.sleepsFor.Load(); want > 0 && int64(waiters) >= want {
+		wait.Signal(g.complete)
+	}
+}
+
+// gather returns when enough waiters are here, or it gives up.
+func (g *gathering) gather() {
+	want := g.quorum()
+	if g.here.Load() >= want {
 		return
 	}
-	began, seen, limit := time.Now(), before, g.patience
+	began := time.Now()
+	g.yield(want, began)
+	if clockRuns := time.Since(began) > 0; clockRuns && g.took >= 2*mostPatience {
+		g.sleep(want, began)
+	}
+}
+
+// yield waits without giving up the processor, and adjusts the patience.
+func (g *gathering) yield(want int64, began time.Time) {
+	before := g.here.Load()
+	seen, limit := before, g.patience
 	for i := 0; seen < want && time.Duration(i)*yieldTime < limit; i++ {
 		runtime.Gosched()
-		if now := here.Load(); now > seen {
+		if now := g.here.Load(); now > seen {
 			seen, limit = now, max(limit, min(time.Since(began)+g.patience, g.took/2))
 		}
 		if i%8 == 7 && time.Since(began) >= limit {
@@ -73,5 +106,23 @@ func (g *gathering) gather(here *atomic.Int64) {
 	} else {
 		g.patience /= 2
 	}
-	g.patience = max(g.patience, leastPatience, min(g.took/16, mostPatience/2))
+	g.patience = max(g.patience, leastPatience)
+}
+
+// sleep waits in steps of mostPatience, as long as each brings another waiter.
+func (g *gathering) sleep(want int64, began time.Time) {
+	g.sleepsFor.Store(want)
+	defer g.sleepsFor.Store(0)
+	for seen := g.here.Load(); seen < want && time.Since(began) < g.took/2; {
+		g.step.Reset(mostPatience)
+		select {
+		case <-g.complete: // it may be left from an earlier sleep
+			g.step.Stop()
+		case <-g.step.C:
+			if g.here.Load() <= seen {
+				return
+			}
+		}
+		seen = g.here.Load()
+	}
 }

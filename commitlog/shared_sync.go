@@ -72,10 +72,9 @@ type sharedSync struct {
 	// free holds waiters that are off the list, and whose channel is empty.
 	free sync.Pool
 
-	durable   atomic.Int64 // first offset not known to be on the device; raised by round, reset by a cut
-	here      atomic.Int64 // len(waiting), stored under mu
-	served    []*waiter    // round only: waiters covered by the last sync
-	gathering              // round only
+	durable atomic.Int64 // first offset not known to be on the device; raised by round, reset by a cut
+	served  []*waiter    // round only: waiters covered by the last sync
+	gathering
 
 	mu      sync.Mutex
 	idle    *sync.Cond  // on mu: busy has become false
@@ -89,6 +88,7 @@ type sharedSync struct {
 func newSharedSync(device func() (int64, error)) *sharedSync {
 	g := &sharedSync{sync: device}
 	g.work, g.free.New = g.run, newWaiter
+	g.init()
 	g.idle = sync.NewCond(&g.mu)
 	return g
 }
@@ -112,7 +112,7 @@ func (g *sharedSync) enter(upTo int64, timeout time.Duration) (w *waiter, first 
 // setWaiting stores the list. The caller holds mu.
 func (g *sharedSync) setWaiting(list []*waiter) {
 	g.waiting = list
-	g.here.Store(int64(len(list)))
+	g.count(len(list))
 }
 
 // setAlarm schedules expire. The caller holds mu.
@@ -249,7 +249,7 @@ func (g *sharedSync) run() {
 
 // round syncs once and wakes the covered waiters. If more are left, the caller must see to the next round.
 func (g *sharedSync) round() (more bool) {
-	g.gather(&g.here)
+	g.gather()
 	g.mu.Lock()
 	g.wanted = false
 	g.mu.Unlock()

@@ -137,3 +137,28 @@ func TestLargeCrowdsTakeTurnsOnlyOnAFastDisk(t *testing.T) {
 		require.Equal(t, tt.all, commitlog.Quorum(tt.writers, tt.sync) == tt.writers, "%+v", tt)
 	}
 }
+
+func TestASlowSyncWaitsWhileItsWritersComeBack(t *testing.T) {
+	const took, gap = 10 * time.Millisecond, 600 * time.Microsecond
+	for name, c := range map[string]struct {
+		crowd, comeBack int
+		want            time.Duration
+	}{
+		"all":      {4, 4, 4 * gap},
+		"none":     {4, 0, time.Millisecond},
+		"one":      {4, 1, 2 * time.Millisecond},
+		"too many": {100, 100, took / 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				sleep, arrive := commitlog.SleepAfterSync(took, int64(c.crowd))
+				for n := 1; n <= c.comeBack; n++ {
+					defer time.AfterFunc(time.Duration(n)*gap, func() { arrive(n) }).Stop()
+				}
+				began := time.Now()
+				sleep()
+				require.Equal(t, c.want, time.Since(began))
+			})
+		})
+	}
+}
