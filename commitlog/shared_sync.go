@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 )
 
 // sharedSync implements group commit.
@@ -171,16 +173,15 @@ func (g *sharedSync) waitLingering(ctx context.Context, upTo int64, timeout, lin
 	}
 	w, first := g.enter(upTo, timeout)
 	defer g.free.Put(w)
+	mayEnd := grace.Begun(ctx)
 	if first {
-		g.start(timeout == NoTimeout && ctx.Done() == nil)
+		g.start(timeout == NoTimeout && mayEnd == nil)
 	}
-	if ctx.Done() == nil { // a select costs more
+	if mayEnd == nil { // a select costs more
 		return w.await()
 	}
-	select {
-	case <-w.woken:
+	if w.wakesBefore(mayEnd) || w.wakesBefore(ctx.Done()) {
 		return w.passOn()
-	case <-ctx.Done():
 	}
 	if linger == 0 {
 		return g.leave(w, ctx.Err())

@@ -37,6 +37,16 @@ func (w *waiter) await() error {
 	return w.passOn()
 }
 
+// wakesBefore blocks until the waiter is woken or end is closed. After true, the caller must call passOn.
+func (w *waiter) wakesBefore(end <-chan struct{}) bool {
+	select {
+	case <-w.woken:
+		return true
+	case <-end:
+		return false
+	}
+}
+
 // passOn wakes the next waiters, and returns the result. The caller has received from woken.
 func (w *waiter) passOn() error {
 	for i, next := range w.next {

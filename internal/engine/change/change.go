@@ -47,6 +47,8 @@ type Change struct {
 	Results []Result
 	// Head rewrites a first record that states the size of the others, after Light has changed that. It may be nil.
 	Head interface{ WriteHead() error }
+	// Appended is called by a lone log between the append, which may have failed, and the wait for the sync. It may be nil.
+	Appended func()
 	// Light belongs to the write path.
 	Light *Numbering
 

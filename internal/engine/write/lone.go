@@ -19,7 +19,11 @@ func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
 			defer func() { _ = w.Reserve.Refused(refusal) }()
 		}
 	}
-	return w.keepPromise(ctx, c, w.append(ctx, c))
+	err := w.append(ctx, c)
+	if c.Appended != nil {
+		c.Appended()
+	}
+	return w.keepPromise(ctx, c, err)
 }
 
 // append stores a change, and does not wait for the disk.

@@ -45,11 +45,12 @@ func (l *Service) claim(ctx context.Context, d *Draft) error {
 	return nil
 }
 
-// settle ends the claims of a draft, and remembers its ids if it is stored.
+// settle ends the claims of a draft, and remembers its ids if it is stored. A second call does nothing.
 func (l *Service) settle(d *Draft) {
-	if !d.hasTrailer() {
+	if !d.claims {
 		return
 	}
+	d.claims = false
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, stored := d.Stored()
@@ -59,10 +60,24 @@ func (l *Service) settle(d *Draft) {
 			l.ids.add(k, d.last().PhysicalOffset, d.last().StoreTimestamp)
 		}
 	}
-	if stored && l.read == d.last().QueueOffset {
-		l.read++
+	if stored {
+		l.skipOwn(d.last().QueueOffset)
 	}
 	l.released.Broadcast()
+}
+
+// maxAhead limits the trailers that skipOwn remembers. Any more are read from the log.
+const maxAhead = 4096
+
+// skipOwn spares readIDs a trailer whose ids the set has. Concurrent commits settle in any order. The caller holds mu.
+func (l *Service) skipOwn(number int64) {
+	if l.read >= 0 && number >= l.read && len(l.ahead) < maxAhead {
+		l.ahead[number] = true
+	}
+	for l.ahead[l.read] {
+		delete(l.ahead, l.read)
+		l.read++
+	}
 }
 
 // The clock may step that far back and ahead, in ms, without another reading of the ids.
@@ -88,6 +103,7 @@ func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 		return nil
 	}
 	if l.read < 0 {
+		clear(l.ahead)
 		first, end := rd.BoundsOf(q)
 		at, err := ages.Younger(l.ids.window, now.Now()).First(rd.Times(q, now), first, end)
 		if err != nil {
@@ -101,6 +117,10 @@ func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 		l.read = rd.SkipGap(q, max(l.read, first))
 		if l.read >= end {
 			break
+		}
+		if l.ahead[l.read] {
+			delete(l.ahead, l.read)
+			continue
 		}
 		trailer, err := l.trailerAt(q, l.read, rd.RecordOf)
 		if err != nil {

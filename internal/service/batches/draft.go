@@ -23,9 +23,15 @@ type Draft struct {
 	queues  []names.Queue  // of each run; a queue is created only by the commit
 	keys    []idKey        // of IDs
 	body    []byte         // of the head or the trailer
+	claims  bool           // from claim to settle
+	settle  func()         // kept, so that a commit does not allocate it
 }
 
-var drafts = sync.Pool{New: func() any { return new(Draft) }}
+var drafts = sync.Pool{New: func() any {
+	d := new(Draft)
+	d.settle = func() { d.service.settle(d) }
+	return d
+}}
 
 // NewDraft returns an empty draft. Releasing it saves allocations.
 func (l *Service) NewDraft() *Draft {
@@ -165,7 +171,9 @@ func (d *Draft) Commit(ctx context.Context) error {
 	defer l.committing.RUnlock()
 	err := l.claim(ctx, d)
 	if err == nil {
+		d.claims = d.hasTrailer()
 		if err = d.seal(ctx); err == nil {
+			d.change.Appended = d.settle // before dispatch shows the trailer, or the next claim would read it back
 			err = l.store.Apply(ctx, d.change)
 		}
 		l.settle(d)

@@ -45,6 +45,7 @@ type Service struct {
 	mu       sync.Mutex
 	ids      idSet
 	read     int64          // queue offset of the first trailer that ids may lack, or -1 until the first id is asked for
+	ahead    map[int64]bool // queue offsets of later trailers that ids has
 	latest   int64          // the highest time at which ids were freed, ms
 	claimed  map[idKey]bool // ids of the commits in progress
 	released sync.Cond      // on mu: claims have ended
@@ -52,7 +53,7 @@ type Service struct {
 
 // New returns the service of a store.
 func New(store service.Store, o Options) *Service {
-	l := &Service{store: store, opts: o, read: -1, claimed: map[idKey]bool{}}
+	l := &Service{store: store, opts: o, read: -1, ahead: map[int64]bool{}, claimed: map[idKey]bool{}}
 	if o.Window > 0 {
 		l.asked = max(1, o.Window.Milliseconds())
 	}

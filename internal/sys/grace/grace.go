@@ -72,6 +72,15 @@ func Left(ctx context.Context) time.Duration {
 	return Period
 }
 
+// Begun returns a channel that closes when the grace of a context of [Do] begins, or when any other context ends. A wait that is
+// usually short selects on it first, because the Done of such a context allocates.
+func Begun(ctx context.Context) <-chan struct{} {
+	if c, ok := ctx.(*extended); ok {
+		return Begun(c.parent)
+	}
+	return ctx.Done()
+}
+
 var spares = sync.Pool{New: func() any { return new(extended) }}
 
 // extended is the context of Do. Most acknowledgements never wait, so it watches its parent only from the first call of Done on.
@@ -111,7 +120,13 @@ func (c *extended) release() {
 
 func (c *extended) Deadline() (time.Time, bool) { return time.Time{}, false }
 func (c *extended) Done() <-chan struct{}       { return c.start().Done() }
-func (c *extended) Value(key any) any           { return c.start().Value(key) }
+
+func (c *extended) Value(key any) any {
+	if !c.started.Load() {
+		return c.parent.Value(key)
+	}
+	return c.inner.Value(key)
+}
 
 func (c *extended) Err() error {
 	if !c.started.Load() || c.inner.Err() == nil {
