@@ -104,5 +104,6 @@ func (s *State) fill(gq *GroupQueue) error {
 		return err
 	}
 	gq.Jobs, gq.filled = all, true
+	gq.Floor = s.src.Floor(gq.StoredTopic(), gq.ID)
 	return nil
 }

@@ -42,6 +42,7 @@ type GroupQueue struct {
 	Cancelled     OffsetSet      // those of Done that the group has never read
 	Limit         int64          // a dead process may have worked on the messages before it
 	PendingBefore int64          // retention keeps the unread messages before it; see MarkPending
+	Floor         int64          // the messages before it are removed; set by Fill
 	LastPop       int64          // ms: the latest time of a check point or an acknowledgement
 	Popped        int64          // kvStore shows that the group has received the messages before it, although its offset is lower; or 0
 	Rewound       bool           // the offset was set back while the group was closed

@@ -536,27 +536,30 @@ func TestOrderedJobsOfKeptFilesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-func TestABacklogThatIsKeptAloneKeepsItsOrder(t *testing.T) {
-	withKeeper(t, rocketstore.Options{Dialect: "5.3"}, func(t *testing.T, k *keeper) {
-		o := workqueue.Options{Ordered: true}
-		expire := func() {
-			k.fill()
-			_, err := k.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: true})
-			require.NoError(t, err)
-		}
-		blocker := k.take(k.queue("workers", o), "blocks")
-		k.put("Jobs", "a1")
-		k.put("Jobs", "a2")
-		expire()
-		require.NoError(t, blocker.Ack(t.Context()))
-		k.put("Jobs", "taken")
-		expire()
-		k.put("Jobs", "a3")
-		k.close()
-		k.both(func(k *keeper) { require.Equal(t, []string{"4 a3"}, k.served("Jobs")) }, func(k *keeper) {
-			require.Equal(t, []string{"a1 1", "a2 1", "a3 1"}, k.finish(k.queue("workers", o)))
+func TestABacklogThatIsKeptAloneKeepsItsOrderAndItsTrim(t *testing.T) {
+	for trimTo, want := range map[int64][]string{0: {"a1 1", "a2 1", "a3 1"}, 2: {"a2 1", "a3 1"}} {
+		withKeeper(t, rocketstore.Options{Dialect: "5.3"}, func(t *testing.T, k *keeper) {
+			o := workqueue.Options{Ordered: true}
+			expire := func() {
+				k.fill()
+				_, err := k.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: true})
+				require.NoError(t, err)
+			}
+			blocker := k.take(k.queue("workers", o), "blocks")
+			k.put("Jobs", "a1")
+			k.put("Jobs", "a2")
+			expire()
+			require.NoError(t, blocker.Ack(t.Context()))
+			k.put("Jobs", "taken")
+			expire()
+			k.put("Jobs", "a3")
+			require.NoError(t, k.Trim(t.Context(), "Jobs", 0, trimTo))
+			k.close()
+			k.both(func(k *keeper) { require.Equal(t, []string{"4 a3"}, k.served("Jobs")) }, func(k *keeper) {
+				require.Equal(t, want, k.finish(k.queue("workers", o)))
+			})
 		})
-	})
+	}
 }
 
 func TestKeptDeadLettersStayDead(t *testing.T) {

@@ -57,7 +57,7 @@ func (c *conversion) parkJobs(log *logWriter, add func(*message.Message) error) 
 func (c *conversion) addBacklog(gq *pops.GroupQueue) {
 	k := c.kept.Queues[names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}]
 	for _, run := range k.Runs {
-		for at := max(run.From, gq.Next); at < min(run.To, k.First, gq.PendingBefore); at++ {
+		for at := max(run.From, gq.Next, gq.Floor); at < min(run.To, k.First, gq.PendingBefore); at++ {
 			if gq.Jobs[at] == nil && !gq.IsDone(at) {
 				gq.Jobs[at] = &pops.Job{Offset: at, Marked: true, Recorded: true, Failed: true}
 			}
