@@ -26,8 +26,8 @@ import (
 // The writers may never come back. So gather gives up when none has come for some time (patience), or after half the time of a sync.
 // The patience grows while it helps, and shrinks otherwise.
 //
-// It waits by yielding, because a timer takes a millisecond. After a slow sync it can afford that, and then goes on in its sleep.
-// Clients of a broker need that time to come back, and they need the processor.
+// gather first yields in a loop, because a timer takes a millisecond. If the last sync took two or more, it then also sleeps.
+// The clients of a broker need that long to come back, and a loop would take their processor.
 type gathering struct {
 	crowd    int64         // number of waiters, served or not, when the last sync ended
 	took     time.Duration // by that sync
@@ -83,12 +83,13 @@ func (g *gathering) gather() {
 	}
 	began := time.Now()
 	g.yield(want, began)
-	if clockRuns := time.Since(began) > 0; clockRuns && g.took >= 2*mostPatience {
+	clockRuns := time.Since(began) > 0 // a frozen one may never end a sleep
+	if clockRuns && g.took >= 2*mostPatience {
 		g.sleep(want, began)
 	}
 }
 
-// yield waits without giving up the processor, and adjusts the patience.
+// yield waits in a loop, and adjusts the patience.
 func (g *gathering) yield(want int64, began time.Time) {
 	before := g.here.Load()
 	seen, limit := before, g.patience

@@ -66,12 +66,15 @@ func (l *Service) settle(d *Draft) {
 	l.released.Broadcast()
 }
 
-// maxAhead limits the trailers that skipOwn remembers. Any more are read from the log.
+// maxAhead limits the trailers that skipOwn remembers. Those that it forgets are read from the log.
 const maxAhead = 4096
 
 // skipOwn spares readIDs a trailer whose ids the set has. Concurrent commits settle in any order. The caller holds mu.
 func (l *Service) skipOwn(number int64) {
-	if l.read >= 0 && number >= l.read && len(l.ahead) < maxAhead {
+	if len(l.ahead) >= maxAhead {
+		clear(l.ahead)
+	}
+	if l.read >= 0 && number >= l.read {
 		l.ahead[number] = true
 	}
 	for l.ahead[l.read] {

@@ -63,3 +63,18 @@ func BenchmarkDo(b *testing.B) {
 		}
 	}
 }
+
+func TestTheGraceBeginsWithTheEndOfTheCallersContext(t *testing.T) {
+	type key struct{}
+	parent, cancel := context.WithCancel(context.WithValue(t.Context(), key{}, "value"))
+	defer cancel()
+	require.NoError(t, grace.Do(parent, grace.Unknown, func(ctx context.Context) error {
+		require.Equal(t, "value", ctx.Value(key{}))
+		cancel()
+		<-grace.Begun(ctx)
+		child, stop := context.WithCancel(ctx)
+		defer stop()
+		require.Equal(t, "value", child.Value(key{}))
+		return context.Cause(child)
+	}))
+}
