@@ -144,6 +144,14 @@ func (w *SizeWatch) fromLog(l *setLimits, files int64) int64 {
 
 func (w *SizeWatch) wake() { wait.Signal(w.Exceeded) }
 
+// ForgetWake drops a signal on Exceeded. Call it before Set, after which the waiting writes signal again.
+func (w *SizeWatch) ForgetWake() {
+	select {
+	case <-w.Exceeded:
+	default:
+	}
+}
+
 // hasStop reports whether writes need a claim.
 func (l *Limits) hasStop() bool { return l.Stop != math.MaxInt64 }
 

@@ -175,6 +175,9 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	}
 	unhindered := err == nil && !r.isKept()
 	missedASegment := unhindered && r.lastSegment() > last // the run may not have seen the one that puts have just left
+	if !works && r.isFull() {
+		r.Size.ForgetWake() // the pass's own writes have failed, and would start the next one at once
+	}
 	r.arm(works || missedASegment, since)
 	return err
 }

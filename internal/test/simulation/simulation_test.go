@@ -436,6 +436,7 @@ var earlyMeetings = map[uint64]string{
 	30000484:  "a cut of the whole log, and a group that has read from it",
 	30100480:  "an export, and an ordered job whose message was deleted by force",
 	91000593:  "convert meets a trimmed message in a backlog that is kept alone",
+	92000382:  "a store is over MaxBytes on a full disk, and retention cannot record a running job",
 	32501278:  "a skip takes a record of the catalog, and a later recovery cuts a timer",
 	32501326:  "a reset to a time ends a job that was redriven after the deletion of its topic",
 	32600326:  "an ordered job with a check point runs out of time before its second tick, and the power is cut",
