@@ -199,6 +199,19 @@ func TestLateEndOfAnOlderCopyEndsTheNewest(t *testing.T) {
 	require.Empty(t, openSet(t, s))
 }
 
+// After an earlier open transaction, the older copy gets an op message too, because a real broker would check it again.
+func TestLateEndNamesTheOlderCopyForARealBroker(t *testing.T) {
+	s := inMemory(t, memfs.New(), "4.9")
+	foreignHalf(t, s, "other")
+	first := foreignHalf(t, s, "a")
+	foreignHalf(t, s, "a", message.PropertyTransactionCheckTimes, "1")
+	require.Len(t, openSet(t, s), 2)
+	_, err := s.EndTransaction(t.Context(), endOf(first, false))
+	require.NoError(t, err)
+	require.Equal(t, []string{"2", "1"}, opBodies(t, s))
+	require.Len(t, openSet(t, s), 1)
+}
+
 // RocketMQ would ask about each copy after the saved progress, and the end of a broker group or a kill may leave that behind.
 func TestAnEndNamesTheOlderCopiesThatTheStoredProgressHadNotPassed(t *testing.T) {
 	s := inMemory(t, memfs.New(), "4.9")
