@@ -79,7 +79,7 @@ func (s *Store) PutLoose(ctx context.Context, m *message.Message) (PutResult, er
 // the first ones before the rest. For all or none, use [Store.NewBatch].
 func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutResult, error) {
 	var results []PutResult
-	err := s.core().PutRun(ctx, batch, func(res change.Result) {
+	err := s.core().PutRun(ctx, batch, assembly.Fresh, func(res change.Result) {
 		if results == nil {
 			results = make([]PutResult, 0, len(batch))
 		}

@@ -114,7 +114,7 @@ func TestSendsKeepTheirOrderInABrokerGroup(t *testing.T) {
 	requireInOrder(t, pipeline(t, nc, mixedSends(60)))
 }
 
-// BenchmarkPipeline is a send on a connection that does not wait for responses. Batches never join a burst.
+// BenchmarkPipeline is a send on a connection that does not wait for responses.
 func BenchmarkPipeline(b *testing.B) {
 	body := strings.Repeat("x", 128)
 	for _, mode := range []string{"async", "sync", "member"} {

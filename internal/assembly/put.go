@@ -29,7 +29,22 @@ const (
 
 	// WithJobID can be added to Fresh and Loose. The result of a message that waits then has the queue offset of [Wait.JobOffset].
 	WithJobID Manner = 1 << 2
+	// Started can be added to Fresh. The put only starts its sync, and the caller waits with [Store.AwaitStarted].
+	Started Manner = 1 << 3
+	// Undelayed can be added for [Store.PutEach], which then refuses delayed and timed messages.
+	Undelayed Manner = 1 << 4
 )
+
+// promise returns who waits for the sync of a message.
+func (how Manner) promise(a *putProperties) change.Promise {
+	switch {
+	case !a.waits() || how&Loose != 0:
+		return change.Loose
+	case how&Started != 0:
+		return change.Started
+	}
+	return change.Awaited
+}
 
 // Wait says where a message waits before it arrives in its queue.
 type Wait uint8
@@ -67,12 +82,11 @@ func (s *Store) Put(ctx context.Context, m *message.Message, how Manner) (res ch
 	if err != nil {
 		return res, err
 	}
-	a.loose = a.loose || how&^WithJobID == Loose
 	if a.prepares(m) {
 		if err := s.encoder.ReserveFolders(m.Topic, a.light); err != nil {
 			return res, err
 		}
-		return s.engine.Prepare(ctx, *m, change.PromiseTo(a.waits()))
+		return s.engine.Prepare(ctx, *m, how.promise(&a))
 	}
 	if a.mayWait() {
 		var waiting waitingMessage
@@ -81,7 +95,7 @@ func (s *Store) Put(ctx context.Context, m *message.Message, how Manner) (res ch
 			return res, err
 		}
 	}
-	err = s.writer.Put(ctx, m, a.waits(), &res)
+	err = s.writer.Put(ctx, m, how.promise(&a), &res)
 	if how&WithJobID != 0 && res.Size > 0 {
 		res.QueueOffset = a.wait.JobOffset(res.QueueOffset)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // PutRun is rocketstore.Store.PutBatch. If the messages are stored, it calls stored for each, even before an error.
-func (s *Store) PutRun(ctx context.Context, batch []*message.Message, stored func(change.Result)) error {
+func (s *Store) PutRun(ctx context.Context, batch []*message.Message, how Manner, stored func(change.Result)) error {
 	defer s.encoder.Compacted.BeginPut().End()
 	if len(batch) == 0 {
 		return nil
@@ -34,7 +34,7 @@ func (s *Store) PutRun(ctx context.Context, batch []*message.Message, stored fun
 			return fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		if a.waits() {
-			c.Promise = change.Awaited
+			c.Promise = how.promise(&a)
 		}
 	}
 	queue, err := s.encoder.Queue(batch[0].Topic, batch[0].QueueID)
@@ -62,14 +62,14 @@ func (s *Store) PutRun(ctx context.Context, batch []*message.Message, stored fun
 
 // PutEach stores messages for any queues under one lock, in their order, and waits for one sync. It sets the outcome of each
 // message, and a refused one fails alone. Like PutBatch, it refuses prepared messages, and a crash may keep only the
-// first ones. It takes delayed and timed messages only with later.
-func (s *Store) PutEach(ctx context.Context, messages []message.Message, outcomes []change.Outcome, later bool) {
+// first ones.
+func (s *Store) PutEach(ctx context.Context, messages []message.Message, outcomes []change.Outcome, how Manner) {
 	defer s.encoder.Compacted.BeginPut().End()
 	c := s.encoder.NewChange()
 	defer c.Release()
 	c.Promise = change.Loose // unless a message waits
 	for i := range messages {
-		outcomes[i] = change.Outcome{Err: s.addOne(ctx, c, &messages[i], later)}
+		outcomes[i] = change.Outcome{Err: s.addOne(ctx, c, &messages[i], how)}
 	}
 	c.Whole = true
 	if len(c.Runs) == 0 {
@@ -86,12 +86,12 @@ func (s *Store) PutEach(ctx context.Context, messages []message.Message, outcome
 }
 
 // addOne adds a message of PutEach. After an error the change is as before.
-func (s *Store) addOne(ctx context.Context, c *change.Change, m *message.Message, later bool) (err error) {
+func (s *Store) addOne(ctx context.Context, c *change.Change, m *message.Message, how Manner) (err error) {
 	var a putProperties
 	if err := s.admitToBatch(m, &a, m); err != nil {
 		return err
 	}
-	if a.mayWait() && later {
+	if a.mayWait() && how&Undelayed == 0 {
 		var waiting waitingMessage
 		defer waiting.release()
 		m, err = s.schedule(m, &a, &waiting)
@@ -112,7 +112,7 @@ func (s *Store) addOne(ctx context.Context, c *change.Change, m *message.Message
 		err = c.Add(m, queue)
 	}
 	if err == nil && a.waits() {
-		c.Promise = change.Awaited
+		c.Promise = how.promise(&a)
 	}
 	return err
 }

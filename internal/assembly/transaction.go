@@ -7,7 +7,6 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/halftx"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
@@ -30,12 +29,12 @@ func (e Engine) String() string { return [...]string{"by directory", "stateTable
 func (s *Store) EndTransaction(ctx context.Context, e transaction.End) (change.Result, error) {
 	res, err := s.StartEndTransaction(ctx, e)
 	if err == nil || errors.Is(err, transaction.ErrAlreadyEnded) {
-		err = cmp.Or(s.writer.AwaitSync(ctx, service.AllChanges), err)
+		err = cmp.Or(s.AwaitStarted(ctx), err)
 	}
 	return res, err
 }
 
-// StartEndTransaction is EndTransaction within [Store.Durably], which waits for the disk.
+// StartEndTransaction is EndTransaction without the wait for the disk. That is left to [Store.Durably] or [Store.AwaitStarted].
 func (s *Store) StartEndTransaction(ctx context.Context, e transaction.End) (change.Result, error) {
 	if err := s.CheckWritable(); err != nil {
 		return change.Result{}, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -31,6 +32,11 @@ func (s *Store) WaitReadable(ctx context.Context) error {
 		return nil
 	}
 	return s.dispatch.WaitReadable(ctx)
+}
+
+// AwaitStarted blocks until all changes that have only started their sync are as durable as a put.
+func (s *Store) AwaitStarted(ctx context.Context) error {
+	return s.writer.AwaitSync(ctx, service.AllChanges)
 }
 
 // waitChanges is waitReadable that includes the changes of services, and so may wait for their sync.

@@ -8,8 +8,9 @@ import (
 
 // Bursts lets a server handle consecutive requests from one read in one call. It never waits for further requests.
 type Bursts struct {
-	// Joins reports whether a request may be part of a burst. All such requests must have the same [Place].
-	Joins func(req *Command) bool
+	// Joins reports whether a request may be part of the burst that begins with first. It may be first itself.
+	// The burst runs in the [Place] of first.
+	Joins func(first, req *Command) bool
 	// Handle is the [Handler] for two or more requests. It sets their answers, and may keep only the strings of the requests.
 	Handle func(ctx context.Context, c *Conn, requests, answers []*Command)
 }
@@ -26,7 +27,7 @@ type burst struct {
 
 // startsBurst reports whether cmd may begin a burst, because the next frame has arrived too.
 func (c *Conn) startsBurst(cmd *Command) bool {
-	return c.opts.Bursts.Joins != nil && !cmd.IsResponse() && c.frames.peek() != nil && c.opts.Bursts.Joins(cmd)
+	return c.opts.Bursts.Joins != nil && !cmd.IsResponse() && c.frames.peek() != nil && c.opts.Bursts.Joins(cmd, cmd)
 }
 
 // collectBurst takes the requests that join first from the read buffer. It returns nil if there are none.
@@ -41,7 +42,7 @@ func (c *Conn) collectBurst(first *Command) *burst {
 	for frame := c.frames.peek(); frame != nil && len(b.requests) < min(maxBurst, c.opts.MaxInFlightPerConn); frame = c.frames.peek() {
 		s := &b.scratches[len(b.requests)]
 		cmd, err := s.decode(frame)
-		if err != nil || cmd.IsResponse() || !c.opts.Bursts.Joins(cmd) { // the reading loop decodes it again
+		if err != nil || cmd.IsResponse() || !c.opts.Bursts.Joins(first, cmd) { // the reading loop decodes it again
 			s.clear()
 			break
 		}

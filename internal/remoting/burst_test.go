@@ -28,7 +28,7 @@ func numbered(t *testing.T, codes ...int32) (frames []byte) {
 // bursting returns the options of a server whose requests of code 1 join bursts. A burst calls before, and echoes the bodies.
 func bursting(place remoting.Place, before func(requests []*remoting.Command)) *remoting.ServerOptions {
 	return &remoting.ServerOptions{Handler: echo, Place: func(*remoting.Command) remoting.Place { return place }, Bursts: remoting.Bursts{
-		Joins: func(req *remoting.Command) bool { return req.Code == 1 },
+		Joins: func(_, req *remoting.Command) bool { return req.Code == 1 },
 		Handle: func(ctx context.Context, c *remoting.Conn, requests, answers []*remoting.Command) {
 			before(requests)
 			for i, req := range requests {

@@ -23,10 +23,14 @@ func (c *Pops) Ack(ctx context.Context, who *Caller, group, topic string, receip
 	if err := c.admitReceipts(ctx, who, group, topic, receipts...); err != nil {
 		return nil, err
 	}
-	k := pop.Key{Topic: topic, Group: group}
+	return c.ack(ctx, who, pop.Key{Topic: topic, Group: group}, receipts), nil
+}
+
+// ack is Ack for admitted receipts.
+func (c *Pops) ack(ctx context.Context, who *Caller, k pop.Key, receipts []Receipt) (each []error) {
 	left, err := c.ackMany(ctx, who, k, receipts)
 	if err != nil {
-		return slices.Repeat([]error{popRefusal(err)}, len(receipts)), nil
+		return slices.Repeat([]error{popRefusal(err)}, len(receipts))
 	}
 	for _, i := range left {
 		err := c.settle(ctx, who, k, receipts[i], func(l jobs.Lease) error { return l.Ack(ctx) })
@@ -38,7 +42,7 @@ func (c *Pops) Ack(ctx context.Context, who *Caller, group, topic string, receip
 		}
 		each[i] = popRefusal(err)
 	}
-	return each, nil
+	return each
 }
 
 // ackMany finishes messages with one wait for the disk, and returns the positions of the receipts that it has left.

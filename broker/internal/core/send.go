@@ -64,12 +64,13 @@ type SendRequest struct {
 	writeQueues, readQueues int32 // of the topic; set by place
 	ranked                  bool  // the topic has priorities; set by place
 
-	sender  *acl.Account // nil has all rights
-	owner   share.Owner  // of the sender
-	light   *lightClaims // set by claimLight
-	address *address     // of a send to a group's topic; set by ruleFor
-	again   bool         // the message was stored before; set by placeCopy
-	timed   bool         // the message has a delivery time; set by checkTimer
+	manner  assembly.Manner // Started if a burst waits for the disk
+	sender  *acl.Account    // nil has all rights
+	owner   share.Owner     // of the sender
+	light   *lightClaims    // set by claimLight
+	address *address        // of a send to a group's topic; set by ruleFor
+	again   bool            // the message was stored before; set by placeCopy
+	timed   bool            // the message has a delivery time; set by checkTimer
 }
 
 // Durability says how safe a stored message is.
@@ -128,13 +129,18 @@ func (c *Sends) send(who *Caller, s *SendRequest) (Sent, error) {
 	}
 	defer c.admission.FreeWorker()
 	sent, err := c.sendChecked(ctx, who, s)
+	c.finish(s, time.Since(began), err)
+	return sent, err
+}
+
+// finish counts a send that was admitted, and ends its claims.
+func (c *Sends) finish(s *SendRequest, took time.Duration, err error) {
 	c.releaseLight(s, err == nil)
-	if err != nil {
+	if err == nil {
+		c.traffic.CountPut(took)
+	} else {
 		c.traffic.SendsRefused.Add(1)
-		return Sent{}, err
 	}
-	c.traffic.CountPut(time.Since(began))
-	return sent, nil
 }
 
 var (
@@ -145,11 +151,16 @@ var (
 func (c *Sends) sendChecked(ctx context.Context, who *Caller, s *SendRequest) (Sent, error) {
 	defer c.uses.enter(s.Topic).RUnlock()
 	s.sender = who.account
+	return c.sendLocked(ctx, s, who.host())
+}
+
+// sendLocked checks and stores a send. The caller holds the topic's lock.
+func (c *Sends) sendLocked(ctx context.Context, s *SendRequest, from message.Host) (Sent, error) {
 	userQueue, err := c.place(s)
 	if err != nil {
 		return Sent{}, err
 	}
-	m := c.messageOf(s, who.host())
+	m := c.messageOf(s, from)
 	if s.Batch {
 		return c.sendBatch(ctx, s, &m)
 	}
@@ -218,7 +229,7 @@ func (c *Sends) messageOf(s *SendRequest, from message.Host) message.Message {
 }
 
 func (c *Sends) sendOne(ctx context.Context, s *SendRequest, userQueue int32, m *message.Message) (Sent, error) {
-	how, lacking := assembly.Fresh, c.lacksSlave(m)
+	how, lacking := s.manner, c.lacksSlave(m)
 	switch loose, err := c.complete(s, m); {
 	case err != nil:
 		return Sent{}, err

@@ -66,7 +66,9 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 			return Sent{}, err
 		}
 	}
-	err = c.parts().PutRun(ctx, u.pointers, func(res change.Result) { u.results = append(u.results, rocketstore.PutResult(res)) })
+	err = c.parts().PutRun(ctx, u.pointers, s.manner, func(res change.Result) {
+		u.results = append(u.results, rocketstore.PutResult(res))
+	})
 	durability, err := outcome(err, c.lacksSlave(u.pointers[0]))
 	if err != nil {
 		return Sent{}, err

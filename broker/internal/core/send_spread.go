@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/message"
@@ -54,7 +55,7 @@ func (c *Sends) putSpread(ctx context.Context, s *SendRequest, u *unpacked) (Sen
 		w.sorted = append(w.sorted, u.messages[uint32(key)])
 	}
 	w.outcomes = append(w.outcomes[:0], make([]change.Outcome, len(w.sorted))...)
-	c.parts().PutEach(ctx, w.sorted, w.outcomes, false)
+	c.parts().PutEach(ctx, w.sorted, w.outcomes, s.manner|assembly.Undelayed)
 	c.countSpread(s.Topic, w, &sent)
 	clear(w.sorted)
 	return sent, nil

@@ -32,24 +32,33 @@ type EndRequest struct {
 
 // End commits or rolls back a transaction. It needs the right to send to the prepared message's topic.
 func (c *Transactions) End(ctx context.Context, who *Caller, end EndRequest) error {
+	if err := c.admitEnd(ctx, who, &end); err != nil || end.Unknown {
+		return err
+	}
+	_, err := c.store.EndTransaction(context.WithoutCancel(ctx), end.TransactionEnd) // even if the connection closes
+	return c.answerEnd(&end, err)
+}
+
+// admitEnd returns an error unless the caller may end the transaction.
+func (c *Transactions) admitEnd(ctx context.Context, who *Caller, end *EndRequest) error {
 	var unplaced error
 	toSend := func(n *acl.Needs) {
 		var topic string
-		topic, unplaced = c.topicOf(context.WithoutCancel(ctx), &end)
+		topic, unplaced = c.topicOf(context.WithoutCancel(ctx), end)
 		n.Topic(topic, acl.Pub)
 	}
 	if err := c.admit(ctx, who, anyAccount().and(toSend)); err != nil || end.Unknown {
 		return err
 	}
-	if unplaced != nil {
+	if unplaced != nil || end.Topic == "" {
 		return unplaced
 	}
-	if end.Topic != "" {
-		if err := c.checkPrepared(&end); err != nil {
-			return err
-		}
-	}
-	switch _, err := c.store.EndTransaction(context.WithoutCancel(ctx), end.TransactionEnd); { // even if the connection closes
+	return c.checkPrepared(end)
+}
+
+// answerEnd turns the store's error for an end into the broker's.
+func (c *Transactions) answerEnd(end *EndRequest, err error) error {
+	switch {
 	case errors.Is(err, rocketstore.ErrTooLate):
 		return refusal.IllegalOperation.Errorf("%v", err)
 	case errors.Is(err, rocketstore.ErrMessageIllegal): // the transaction stays open, and clients ignore the response

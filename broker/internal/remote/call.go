@@ -20,7 +20,7 @@ type call struct {
 	who      core.Caller
 	owner    share.Owner          // of who; a detached call keeps it
 	header   remoting.FieldReader // keeps the first error
-	burst    *core.Burst          // set while a send joins one
+	burst    *core.Burst          // set while the request joins one
 	invalid  error                // any other error in decoding
 	forwards bool                 // a follower passes the request to its leader, if it may be oneway
 

@@ -41,7 +41,7 @@ type Options struct {
 	MaxUnread int64
 	// QuickSends says that no option can make a send block.
 	QuickSends bool
-	// Bursts stores the sends of one read together, and allows spread batches.
+	// Bursts serves the requests of one read together, and allows spread batches.
 	// No hook may be set, and the sends at once must not be limited by workers.
 	Bursts bool
 }
@@ -77,7 +77,7 @@ func New(ctx context.Context, o *Options) (f *Front, err error) {
 	server.Handler, server.Place, server.Order, server.Screen = f.handle, f.placeOf, orderOf, f.screen
 	server.OnOpen = func(c *remoting.Conn) { f.screen(c, &remoting.Command{}) } // the peer may need no signature
 	if o.Bursts {
-		f.bursts.New = func() any { return &burst{sends: f.core.NewBurst()} }
+		f.bursts.New = func() any { return &burst{work: f.core.NewBurst()} }
 		server.Bursts = remoting.Bursts{Joins: f.joinsBurst, Handle: f.handleBurst}
 	} else { // a hook that guards sends may know only RocketMQ's codes
 		f.routes = maps.Clone(routes)

@@ -25,11 +25,14 @@ func send(ctx context.Context, x *call) (*remoting.Command, error) {
 
 // orderOf keeps a connection's sends to one topic in order. The queue may be unknown yet.
 func orderOf(req *remoting.Command) sequencer.Keys {
-	switch req.Code {
-	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendSpreadBatch:
-		return sequencer.KeyOf(req.Fields.Get(sendTopic.nameIn(req.Code)))
+	if !isSend(req.Code) {
+		return 0
 	}
-	return 0
+	return sequencer.KeyOf(req.Fields.Get(sendTopic.nameIn(req.Code)))
+}
+
+func isSend(code int32) bool {
+	return code == remoting.SendMessage || code == remoting.SendMessageV2 || code == remoting.SendBatchMessage || code == remoting.SendSpreadBatch
 }
 
 // sent encodes the result of a send.
@@ -95,6 +98,15 @@ func recall(ctx context.Context, x *call) (*remoting.Command, error) {
 
 // endTransaction commits or rolls back. An unknown outcome gets no response.
 func endTransaction(ctx context.Context, x *call) (*remoting.Command, error) {
+	end := readEnd(x)
+	x.forwards = !end.Unknown
+	if err := x.core.Transactions.End(ctx, &x.who, end); err != nil || end.Unknown {
+		return nil, err
+	}
+	return x.ok(), nil
+}
+
+func readEnd(x *call) core.EndRequest {
 	end := rocketstore.TransactionEnd{
 		ProducerGroup: x.header.Text("producerGroup"), PreparedOffset: x.header.Int64("commitLogOffset"), Number: x.header.Int64("tranStateTableOffset"),
 		Unasked: !x.header.OptBool("fromTransactionCheck"),
@@ -102,12 +114,7 @@ func endTransaction(ctx context.Context, x *call) (*remoting.Command, error) {
 	outcome := x.header.Int32("commitOrRollback")
 	const commit, rollback = 8, 12
 	end.Commit = outcome == commit
-	unknown := outcome != commit && outcome != rollback
-	x.forwards = !unknown
-	if err := x.core.Transactions.End(ctx, &x.who, core.EndRequest{TransactionEnd: end, Unknown: unknown}); err != nil || unknown {
-		return nil, err
-	}
-	return x.ok(), nil
+	return core.EndRequest{TransactionEnd: end, Unknown: outcome != commit && outcome != rollback}
 }
 
 func resumeCheck(ctx context.Context, x *call) (*remoting.Command, error) {

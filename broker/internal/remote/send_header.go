@@ -120,6 +120,10 @@ func (h *sendHeader) optional(f sendField, absent int32) int32 {
 	return h.int32(f)
 }
 
+func (h *sendHeader) isBatch() bool {
+	return h.values[sendBatch] == "true" || h.code == remoting.SendBatchMessage || h.code == remoting.SendSpreadBatch
+}
+
 // readSend decodes a send or a reply. An error matches remoting.ErrField.
 func readSend(req *remoting.Command) (core.SendRequest, error) {
 	var h sendHeader
@@ -129,10 +133,7 @@ func readSend(req *remoting.Command) (core.SendRequest, error) {
 		QueueID: h.int32(sendQueueID), SysFlag: message.SysFlag(h.int32(sendSysFlag)), Born: h.number(sendBorn, 64), Flag: h.int32(sendFlag),
 		Properties:     message.Properties(h.values[sendProperties]),
 		ReconsumeTimes: h.optional(sendReconsumeTimes, 0), MaxRetries: h.optional(sendMaxReconsumeTimes, -1),
-		Body: req.Body, Batch: h.values[sendBatch] == "true" || req.Code == remoting.SendBatchMessage,
-	}
-	if req.Code == remoting.SendSpreadBatch {
-		s.Batch, s.Spread = true, true
+		Body: req.Body, Batch: h.isBatch(), Spread: req.Code == remoting.SendSpreadBatch,
 	}
 	if req.Version < remoting.Version349 {
 		s.MaxRetries = -1

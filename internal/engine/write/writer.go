@@ -78,15 +78,16 @@ const longBody = 64 << 10
 
 // Put appends a message to its queue. A lone log encodes a plain message in place, which saves the change and a copy.
 // Put fills res, because passing a result up through each caller costs a tenth of a small put.
-func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *change.Result) error {
+func (w *Writer) Put(ctx context.Context, m *message.Message, p change.Promise, res *change.Result) error {
 	queue, err := w.Encoder.Queue(m.Topic, m.QueueID)
 	if err != nil {
 		return err
 	}
 	m = w.Encoder.WithoutTransaction(m)
 	mayDeleteKey := len(m.Body) == 0 && w.Encoder.Compacted.Has(m.Topic) // see MakesRoom
-	if w.Propose != nil || mayDeleteKey || len(m.Body) > longBody || names.IsLight(m.Topic) || !w.Encoder.EncodesPlainly(m.Properties) {
-		*res, err = w.Encoder.Append(ctx, w, m, queue, change.PromiseTo(wait))
+	isPlain := len(m.Body) <= longBody && !names.IsLight(m.Topic) && w.Encoder.EncodesPlainly(m.Properties)
+	if w.Propose != nil || mayDeleteKey || !isPlain || p == change.Started {
+		*res, err = w.Encoder.Append(ctx, w, m, queue, p)
 		return err
 	}
 	if err := w.AdmitMessage(ctx, m); err != nil {
@@ -102,7 +103,7 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 	}
 	var at commitlog.Result
 	host := w.Encoder.StoreHost(m)
-	err = w.Log.Put(ctx, m, w.Encoder.Dialect, host, queue, wait, &at)
+	err = w.Log.Put(ctx, m, w.Encoder.Dialect, host, queue, p == change.Awaited, &at)
 	w.noteBeginning()
 	if at.Size > 0 {
 		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp

@@ -390,8 +390,10 @@ func (e *Engine) Open() iter.Seq2[transaction.Open, error] {
 				return
 			}
 		}
+		held, _ := e.store.Reader().Held()
 		for h := range e.set.all() {
-			if !listed[h.Key] && !yield(asOpen(&h), nil) {
+			mayYetBeLost := h.Checks == 0 && h.PhysicalOffset >= held
+			if !listed[h.Key] && !mayYetBeLost && !yield(asOpen(&h), nil) {
 				return
 			}
 		}

@@ -204,9 +204,21 @@ func (w *world) putBurst() {
 		w.say("%v", m)
 	}
 	outcomes := make([]change.Outcome, len(burst))
-	(*assembly.Store)(w.store).PutEach(w.ctx, messages, outcomes, false)
+	store, how := (*assembly.Store)(w.store), assembly.Undelayed
+	if amongOtherRequests := len(burst)%2 == 0; amongOtherRequests {
+		how |= assembly.Started
+	}
+	store.PutEach(w.ctx, messages, outcomes, how)
+	var unsynced error
+	if how&assembly.Started != 0 {
+		unsynced = store.AwaitStarted(w.ctx)
+	}
 	for i, m := range burst {
-		w.answered(m, rocketstore.PutResult(outcomes[i].Result), outcomes[i].Err)
+		err := outcomes[i].Err
+		if err == nil && m.waited {
+			err = unsynced
+		}
+		w.answered(m, rocketstore.PutResult(outcomes[i].Result), err)
 	}
 }
 

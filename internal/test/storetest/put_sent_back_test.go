@@ -98,6 +98,6 @@ func putAsIs(ctx context.Context, s *rocketstore.Store, m *message.Message) (roc
 	if err := parts.Encoder().Check(m); err != nil {
 		return rocketstore.PutResult{}, err
 	}
-	err := parts.Writer().Put(ctx, m, true, &res)
+	err := parts.Writer().Put(ctx, m, change.Awaited, &res)
 	return rocketstore.PutResult(res), err
 }

@@ -98,7 +98,7 @@ func TestAFastProducerStaysNearTheLimitOfItsTopic(t *testing.T) {
 		},
 		"the sends of a broker": func(d *depot, m *message.Message) error {
 			outcomes := make([]change.Outcome, 1)
-			(*assembly.Store)(d.Store).PutEach(d.Context(), []message.Message{*m}, outcomes, true)
+			(*assembly.Store)(d.Store).PutEach(d.Context(), []message.Message{*m}, outcomes, assembly.Fresh)
 			return outcomes[0].Err
 		},
 		"Batch": func(d *depot, m *message.Message) error {
