@@ -43,7 +43,7 @@ import (
 // The zeros double the bytes that the disk writes, so they stop while the syncs are long.
 // With mappedfile.Mapped, long ranges leave the page tables before their sync, or each page would interrupt all processors.
 //
-// O_DIRECT would spare a copy, but each reader would then get new records from the disk, or need a second cache.
+// O_DIRECT would spare the copy into the page cache. But readers then need a cache of our own, and filling that costs as much.
 //
 // # Giving up, and failing
 //
