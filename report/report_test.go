@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
-	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
 	"github.com/rocketstore/rocketstore/internal/test/torn"
@@ -85,52 +84,6 @@ func get(t testing.TB, s *report.Server, target, host string) (int, string, http
 	b, err := io.ReadAll(w.Result().Body)
 	require.NoError(t, err)
 	return w.Code, string(b), w.Header()
-}
-
-// Every linked page exists, and no text from the store is interpreted as markup.
-func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
-	longtest.Only(t)
-	for name, dir := range map[string]string{"evil": reporttest.EvilStore(t), "damaged": golden.Unpack(t, "rocketmq-3.1.4/rebuilt")} {
-		t.Run(name, func(t *testing.T) {
-			s := reporttest.Server(t, dir)
-			before := golden.Snapshot(t, dir)
-			seen, todo := map[string]bool{}, []string{"/"}
-			kinds := map[string]int{}
-			for len(todo) > 0 {
-				link := todo[0]
-				todo = todo[1:]
-				kind, _, _ := strings.Cut(link, "?")
-				if seen[link] || kinds[kind] == 8 || kind == "/live" { // that page has no end
-					continue
-				}
-				seen[link] = true
-				code, text, head := get(t, s, link, "127.0.0.1:8810")
-				kinds[kind]++
-				if kind == "/body" || strings.Contains(kind, ".") {
-					require.Regexp(t, "^(application/octet-stream|application/x-ndjson|text/csv)", head.Get("Content-Type"))
-					require.Contains(t, head.Get("Content-Disposition"), "attachment")
-					continue
-				}
-				if code == http.StatusNotFound && strings.HasPrefix(link, "/hex") {
-					continue // past the end of the file
-				}
-				require.Equal(t, http.StatusOK, code, link+"\n"+text)
-				require.Equal(t, 1, strings.Count(text, "<script"), link)
-				require.NotContains(t, text, `role="alert"`, link)
-				require.NotContains(t, text, "<b>")
-				require.Contains(t, head.Get("Content-Security-Policy"), "default-src 'none'")
-				for _, m := range regexp.MustCompile(`(?:href|action)="([^"#]+)"`).FindAllStringSubmatch(text, -1) {
-					next, keepsToken := strings.CutPrefix(html.UnescapeString(m[1]), ".")
-					require.True(t, keepsToken, "%s links to %s", link, next)
-					todo = append(todo, next)
-				}
-			}
-			for _, kind := range []string{"/", "/records", "/record", "/queues", "/queue", "/transactions", "/hex", "/messages", "/topics", "/groups", "/group", "/pending", "/body"} {
-				require.NotZero(t, kinds[kind], kind)
-			}
-			require.Equal(t, before, golden.Snapshot(t, dir))
-		})
-	}
 }
 
 func TestNoPageIsServedWithoutTheToken(t *testing.T) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"html"
@@ -49,7 +50,7 @@ func (v visitor) get(target string) string {
 
 func partsOfPage(page, pattern string) (parts []string) {
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(page, -1) {
-		parts = append(parts, html.UnescapeString(m[1]))
+		parts = append(parts, html.UnescapeString(cmp.Or(m[1:]...)))
 	}
 	return parts
 }
@@ -72,28 +73,38 @@ func (v visitor) compare(target string) int {
 	page := v.get(target)
 	downloads := partsOfPage(page, `href="([^"]*)" title="Download`)
 	require.Len(v, downloads, 2, target)
-	require.Equal(v, v.run(page, "--format", "csv"), v.get(downloads[1]), target)
+	sheet := v.get(downloads[1])
+	require.Equal(v, v.run(page, "--format", "csv"), sheet, target)
+	cells, err := csv.NewReader(strings.NewReader(sheet)).ReadAll()
+	require.NoError(v, err, target)
 	printed, sent := slices.Collect(strings.Lines(v.run(page, "--json"))), slices.Collect(strings.Lines(v.get(downloads[0])))
-	require.Len(v, sent, len(printed), target)
+	require.Equal(v, []int{len(printed), len(printed)}, []int{len(sent), len(cells) - 1}, target)
 	var want, listed []string
 	for i, line := range printed {
-		require.JSONEq(v, line, sent[i], target)
+		if line != sent[i] {
+			require.JSONEq(v, line, sent[i], target)
+		}
 		var row struct{ PhysicalOffset json.Number }
 		require.NoError(v, json.Unmarshal([]byte(line), &row))
 		want = append(want, row.PhysicalOffset.String())
 	}
-	for {
-		for _, link := range partsOfPage(page, `class="open" href="([^"]*)"`) {
-			_, offset, _ := strings.Cut(link, "offset=")
-			listed = append(listed, cmp.Or(offset, "-1"))
-		}
-		next := partsOfPage(page, `rel="next" href="([^"]*)"`)
-		if next == nil {
-			require.ElementsMatch(v, want, listed, target)
-			return len(want)
-		}
-		page = v.get(next[0])
+	for _, link := range v.partsOfList(page, `class="open" href="([^"]*)"`) {
+		_, offset, _ := strings.Cut(link, "offset=")
+		listed = append(listed, cmp.Or(offset, "-1"))
 	}
+	slices.Sort(want)
+	slices.Sort(listed)
+	require.Equal(v, want, listed, target)
+	return len(want)
+}
+
+// partsOfList is partsOfPage for a page and all that follow it.
+func (v visitor) partsOfList(page, pattern string) []string {
+	parts := partsOfPage(page, pattern)
+	if next := partsOfPage(page, `(?:rel="next" href="([^"]*)"|href="([^"]*)" rel="next")`); next != nil {
+		return append(parts, v.partsOfList(v.get(next[0]), pattern)...)
+	}
+	return parts
 }
 
 func TestAListItsDownloadsAndItsCommandAgree(t *testing.T) {

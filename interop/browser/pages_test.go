@@ -39,7 +39,7 @@ func browser(t *testing.T) context.Context {
 	require.NotEmpty(t, program, "the tests with the tag browser need Chromium")
 	o := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(program), chromedp.NoSandbox, chromedp.Flag("disable-dev-shm-usage", true), chromedp.UserDataDir(profile(t)),
-		chromedp.StartTimeout(2*time.Minute))
+		chromedp.Flag("disable-component-update", true), chromedp.StartTimeout(2*time.Minute))
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewExecAllocator(ctx, o...)
@@ -159,7 +159,9 @@ func TestPagesInABrowser(t *testing.T) {
 	})
 	t.Run("columns, open rows and downloads", func(t *testing.T) { checkResults(tab{t, ctx}, day) })
 	t.Run("local time is a choice that is remembered", func(t *testing.T) { checkZone(tab{t, ctx}, day) })
-	t.Run("the live page follows a writer", func(t *testing.T) { checkLive(tab{t, ctx}) })
+	t.Run("the live page follows a writer, also after a cut", func(t *testing.T) { checkLive(tab{t, ctx}) })
+	t.Run("many live tabs hang no other page", func(t *testing.T) { checkManyLiveTabs(tab{t, ctx}, day) })
+	t.Run("after Back, the inputs match the results", func(t *testing.T) { checkBack(tab{t, ctx}, day) })
 	shop := reporttest.ShopStore(t)
 	t.Run("search", func(t *testing.T) { checkSearch(tab{t, ctx}, shop) })
 	t.Run("stopping or closing ends the search", func(t *testing.T) { checkStop(tab{t, ctx}, shop) })

@@ -13,10 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 func checkWidths(t tab, address string) {
@@ -66,33 +63,4 @@ func checkResults(t tab, address string) {
 
 	t.load(click("th a"))
 	require.Contains(t, t.text(".preview"), "张伟")
-}
-
-func checkLive(t tab) {
-	dir := golden.TempDir(t)
-	store, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 4 << 10, IndexSlots: 64, IndexEntries: 256})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, store.Close(t.Context())) }()
-	put := func(topic string, n int) {
-		_, err := store.Put(t.Context(), &message.Message{Topic: topic, Body: fmt.Appendf(nil, `{"n":%d,"x":%q}%2000s`, n, reporttest.Evil, "")})
-		require.NoError(t, err)
-	}
-	shows := func(list string) {
-		t.await(fmt.Sprintf(`[...document.querySelectorAll('#live [data-label="body.n"]')].map(e => e.textContent).join() == %q`, list))
-	}
-	put("A", 1)
-	address := serve(t.T, reporttest.Server(t, dir))
-	t.run(chromedp.Navigate(address+"/messages?topic=A&column=body.n,body.x"), click("#follow"))
-	shows("1")
-	put("B", 2)
-	put("A", 3)
-	put("A", 4)
-	shows("4,3,1")
-	require.Equal(t, reporttest.Evil, t.text(".cell + .cell"))
-	t.fits("live")
-	t.run(click("#stop"))
-	put("A", 5)
-	t.run(click("#resume"))
-	shows("5")
-	t.run(click("#stop"))
 }

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"time"
 
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
@@ -47,6 +48,27 @@ func checkSearch(t tab, dir string) {
 	require.Equal(t, "2027-01-15T08:11:59.999Z", t.eval(`document.querySelector("#until").value`))
 	t.load(click("a.open"))
 	require.Contains(t, t.text("#body"), "\"c11@example.org\",\n  \"city\": \"Köln\"\n}")
+}
+
+// checkBack goes back to a page whose inputs were changed for the next one.
+func checkBack(t tab, address string) {
+	for _, c := range []struct{ target, input, first, second string }{
+		{"/messages?q=order-1", "#q", "order-1", "order-2"},
+		{"/messages?tag=paid", "#tag", "paid", "open"},
+		{"/pending?group=billing", "#group", "billing", "shop"},
+		{"/topics?name=Ord", "#name", "Ord", "DLQ"},
+		{"/records?from=0", "#from", "0", "8192"},
+	} {
+		t.run(chromedp.Navigate(address + c.target))
+		rows := t.text("table")
+		element := fmt.Sprintf("document.querySelector(%q)", c.input)
+		t.load(script(element+".focus(); "+element+".select()"), command(input.InsertText, input.InsertTextParams{Text: c.second}), chromedp.KeyEvent(kb.Enter))
+		require.NotEqual(t, rows, t.text("table"))
+		t.run(script("history.back()"))
+		t.await(fmt.Sprintf(`location.href.endsWith(%q) && document.readyState == "complete"`, c.target))
+		t.run(chromedp.Sleep(100 * time.Millisecond)) // a browser may fill the inputs after the page has loaded
+		require.Equal(t, []string{c.first, rows}, []string{t.eval(element + ".value"), t.text("table")}, c.target)
+	}
 }
 
 func checkMarkup(t tab, address string) {
@@ -89,7 +111,7 @@ func (d *slowDisk) Stat(name string) (fs.FileInfo, error) { return fs.Stat(d.FS,
 func checkStop(t tab, dir string) {
 	fast, ended := reporttest.Server(t, dir), make(chan *slowDisk, 2)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != fast.Path()+"messages" || r.URL.Query().Has("after") {
+		if r.URL.Path != fast.Path()+"messages" || r.URL.Query().Has("resume") {
 			fast.ServeHTTP(w, r)
 			return
 		}
@@ -123,7 +145,9 @@ func checkStop(t tab, dir string) {
 	require.Contains(t, t.text("#doing"), "Stopped.")
 	t.run(click("#resume"))
 	t.await(`document.querySelector("#done")`)
-	require.Equal(t, "order-39", t.text(".key"))
+	require.Equal(t, "order-119,order-79,order-39", t.eval(`[...document.querySelectorAll(".key")].map(e => e.textContent)`))
+	require.Equal(t, "3 messages", t.text("#matches"))
+	t.run(shot("continued"))
 
 	second, closeTab := chromedp.NewContext(t.ctx)
 	defer closeTab()

@@ -66,18 +66,11 @@ var ErrNothingThere = errors.New("nothing to explain there")
 // TieredDir. Log segments and extensions are scanned from their start. Byte returns [ErrNothingThere] or a read error.
 func Byte(d *read.Dir, file string, offset int64) (*Explanation, error) {
 	file = path.Clean(file)
-	holder, name := holderOf(d, file)
-	if !fs.ValidPath(name) {
-		return nil, fmt.Errorf("%s: %w: the path is not inside the directory", file, ErrNothingThere)
-	}
-	f, err := holder.Open(name)
+	f, err := openAt(d, file, offset)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	if offset < 0 || offset >= f.Size {
-		return nil, fmt.Errorf("%s: %w: the file has %d bytes", file, ErrNothingThere, f.Size)
-	}
 	x := &explainer{File: file, Offset: offset, Field: -1, dir: d, f: f}
 	err = x.explain()
 	if err = cmp.Or(x.err, err); err != nil {
@@ -90,6 +83,29 @@ func Byte(d *read.Dir, file string, offset int64) (*Explanation, error) {
 	}
 	x.readAround()
 	return &x.Explanation, x.err
+}
+
+// Exists reports whether a file, named as for [Byte], has a byte at an offset.
+func Exists(d *read.Dir, file string, offset int64) bool {
+	f, err := openAt(d, path.Clean(file), offset)
+	if err == nil {
+		f.Close()
+	}
+	return err == nil
+}
+
+// openAt opens a file that has a byte at an offset.
+func openAt(d *read.Dir, file string, offset int64) (*storefs.File, error) {
+	holder, name := holderOf(d, file)
+	if !fs.ValidPath(name) {
+		return nil, fmt.Errorf("%s: %w: the path is not inside the directory", file, ErrNothingThere)
+	}
+	f, err := holder.Open(name)
+	if err == nil && (offset < 0 || offset >= f.Size) {
+		f.Close()
+		return nil, fmt.Errorf("%s: %w: the file has %d bytes", file, ErrNothingThere, f.Size)
+	}
+	return f, err
 }
 
 // readAround fills Around if the requested byte is deep inside a long field.

@@ -43,7 +43,7 @@ func (d *Dir) Queues(ctx context.Context, q QueueFilter, report func(finding.Fin
 			return
 		}
 		for _, files := range queues {
-			if !d.walkQueue(ctx, files, report, yield) {
+			if !d.WalkQueue(ctx, files, report, yield) {
 				return
 			}
 		}
@@ -64,8 +64,8 @@ func (d *Dir) BatchQueues(ctx context.Context, q QueueFilter, report func(findin
 	}
 }
 
-// walkQueue yields the units of one consume queue and reports whether to continue.
-func (d *Dir) walkQueue(ctx context.Context, files QueueFiles, report func(finding.Finding), yield func(QueueUnit, error) bool) bool {
+// WalkQueue yields the units of one consume queue and reports whether to continue.
+func (d *Dir) WalkQueue(ctx context.Context, files QueueFiles, report func(finding.Finding), yield func(QueueUnit, error) bool) bool {
 	w := unitfile.Walk[consumequeue.Entry]{
 		Tree: d.Tree, Of: QueueName(files), Size: consumequeue.UnitSize, Scan: consumequeue.Scan, Report: report,
 		Yield: func(at unitfile.Place, e consumequeue.Entry, err error) bool {
@@ -75,7 +75,7 @@ func (d *Dir) walkQueue(ctx context.Context, files QueueFiles, report func(findi
 	return w.Run(ctx, files.Segments)
 }
 
-// WalkBatchQueue is walkQueue for a batch queue.
+// WalkBatchQueue is WalkQueue for a batch queue.
 func (d *Dir) WalkBatchQueue(ctx context.Context, files QueueFiles, report func(finding.Finding), yield func(QueueUnit, error) bool) bool {
 	w := unitfile.Walk[consumequeue.BatchEntry]{
 		Tree: d.Tree, Of: QueueName(files), Size: consumequeue.BatchUnitSize, Scan: consumequeue.ScanBatch, Report: report,

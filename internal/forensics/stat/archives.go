@@ -6,6 +6,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 )
 
@@ -76,6 +78,7 @@ func (s *counter) countArchive(ctx context.Context, q *archived.Queue, lags []*G
 		first = p.First
 	}
 	first = min(end, max(first, s.removals.ArchivedFrom(q.Name)))
+	s.archived[names.Queue{Topic: q.Topic, ID: q.QueueID}] = backlog.Span{ID: q.QueueID, First: first, End: end}
 	next := s.ends.Next(q.Topic, q.QueueID, end, !logged)
 	for _, p := range parts {
 		s.out.Archived.Queues = append(s.out.Archived.Queues, ArchiveUse{p.Kind, q.Topic, q.QueueID, p.Files, p.Bytes, p.Records, p.First, p.End, first, next})

@@ -121,6 +121,7 @@ func (s *counter) addWork(ctx context.Context, v *backlog.View, k pops.Key, g gr
 		for i := 0; i < len(rows) && len(s.groups[original].spans) > 0; i++ {
 			rows[i].Lag = 0 // the rows of that topic count them
 		}
+		s.noteBehind(v, k, g, nil)
 		return nil
 	}
 	work, err := v.Unfinished(ctx, k)
@@ -129,6 +130,7 @@ func (s *counter) addWork(ctx context.Context, v *backlog.View, k pops.Key, g gr
 		archived := l.Lag - afterOffset(l, q.Span) // what the archives have added or dropped
 		l.Lag, l.InFlight, l.Retrying, l.Lost = max(0, q.Lag()+archived), q.InFlight, q.Retrying, q.Lost
 	}
+	s.noteBehind(v, k, g, work)
 	return err
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
 	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/kept"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -36,6 +37,8 @@ type Options struct {
 	Visit func(*read.LogRecord)
 	// Progress, if not nil, is called periodically with the read and total bytes of the commit log.
 	Progress func(done, total int64)
+
+	behind *Backlog // nil unless Behind is the caller
 }
 
 // maxShares limits the names counted separately in each category. The rest count as Others.
@@ -50,7 +53,7 @@ const maxShares = 1 << 16
 func Run(ctx context.Context, d *read.Dir, o Options, report func(finding.Finding)) (*Result, error) {
 	id, unread := d.LineBestEffort()
 	s := &counter{
-		dir: d, o: o, report: report, groups: map[pops.Key]groupRows{},
+		dir: d, o: o, report: report, groups: map[pops.Key]groupRows{}, archived: map[names.Queue]backlog.Span{},
 		out: &Result{
 			Line: read.LineName(id.Line), Clean: d.Clean(), At: time.Now().UnixMilli(),
 			Index: []IndexUse{}, Lags: []GroupLag{},
@@ -85,6 +88,7 @@ type counter struct {
 	ends     *read.Outlook
 	topics   map[string]*topicShare
 	groups   map[pops.Key]groupRows
+	archived map[names.Queue]backlog.Span // the bounds of the queues that have an archive
 	queues   int
 	hours    map[int64]*Share
 	tags     map[string]*Share

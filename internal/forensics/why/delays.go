@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -111,8 +112,8 @@ func (w *tracer) followLevel(ctx context.Context, waits, delivered *read.LogReco
 	case due > w.q.Now:
 		return w.step("delivery after the delay", StepWaiting, file, 0, "it is not due yet")
 	}
-	return w.step("delivery after the delay", StepWaiting, file, 0, "overdue by %d ms: level %d is delivered up to %d and the message is at %d; the delay service is lagging or not running",
-		w.q.Now-due, waits.QueueID+1, progress, waits.QueueOffset)
+	return w.step("delivery after the delay", StepWaiting, file, 0, "overdue by %s: level %d is delivered up to %d and the message is at %d; the delay service is lagging or not running",
+		words.Period(w.q.Now-due), waits.QueueID+1, progress, waits.QueueOffset)
 }
 
 // delayOf returns the level of a delayed record, and its due time in ms.

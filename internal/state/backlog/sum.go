@@ -72,17 +72,36 @@ func (v *View) Sum(k pops.Key, spans []Span, work []Work) (s Sum) {
 		if w.IsCopy() {
 			s.OldestCopy = min(cmp.Or(s.OldestCopy, w.Original.StoreTime), w.Original.StoreTime)
 		}
-		if i, found := slices.BinarySearchFunc(spans, w.Original.QueueID, func(q Span, id int32) int { return cmp.Compare(q.ID, id) }); found {
+		if i, found := w.CountsIn(spans); found {
 			q := &s.Queues[i]
 			q.add(w.Stage)
 			if !w.IsCopy() || w.Original.Offset >= q.First {
 				q.Unfinished = min(q.Unfinished, w.Original.Offset)
 			}
 		} else if len(spans) > 0 {
-			s.Queues[0].add(w.Stage)
+			s.Queues[i].add(w.Stage)
 		}
 	}
 	return s
+}
+
+// CountsIn returns the index of the span in whose lag the work counts, and whether that is the queue of its original.
+func (w *Work) CountsIn(spans []Span) (int, bool) {
+	if i, found := slices.BinarySearchFunc(spans, w.Original.QueueID, func(q Span, id int32) int { return cmp.Compare(q.ID, id) }); found {
+		return i, true
+	}
+	return 0, false
+}
+
+// IsUnread returns a test for the queue offsets that [View.Unread] yields. It outlasts the view's source.
+func (v *View) IsUnread(k pops.Key, span Span) func(at int64) bool {
+	gq := v.groupQueue(k.Queue(pops.FromTopic, span.ID))
+	kept := slices.Collect(v.keptUnread(gq, span.First))
+	return func(at int64) bool {
+		_, isKept := slices.BinarySearch(kept, at)
+		isAhead := max(gq.Next, span.First) <= at && at < span.End && !gq.Done[at] && gq.Jobs[at] == nil
+		return isKept || isAhead
+	}
 }
 
 // Unread yields the queue offsets of the messages that Sum counts as unread, apart from the work of the stage Released. It also

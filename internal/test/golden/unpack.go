@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -79,6 +80,19 @@ func Releases() []string {
 		found[i] = filepath.Base(filepath.Dir(path)) + "/" + strings.TrimSuffix(filepath.Base(path), bundleSuffix)
 	}
 	return found
+}
+
+// All lists each whole store that testdata has as an archive, as Unpack takes them.
+func All() (names []string) {
+	for _, pattern := range []string{"*/*", "stores/*/*", "stores/*/*/*"} {
+		found, _ := fs.Glob(os.DirFS(root()), pattern+bundleSuffix) // the patterns are valid
+		for _, name := range found {
+			if name = strings.TrimSuffix(name, bundleSuffix); !strings.HasSuffix(name, ".reopened") {
+				names = append(names, strings.TrimPrefix("../"+name, "../stores/"))
+			}
+		}
+	}
+	return names
 }
 
 // Unpack unpacks a store into a temporary directory of the test and returns the path of its folder "store". File times are

@@ -1,6 +1,7 @@
 package names
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -25,12 +26,28 @@ func Parse(text string) string {
 // Show returns the original of a stored name, if that is printable and [Parse] leads back from it. Otherwise it returns the
 // stored name.
 func Show(stored string) string {
-	prefix, rest := cutDerived(stored)
-	original := message.UnescapeName(rest)
-	if original == rest || strings.TrimSpace(original) != original || strings.ContainsFunc(original, unprintable) || Parse(prefix+original) != stored {
+	typed := Typed(stored)
+	if _, original := cutDerived(typed); strings.TrimSpace(original) != original || strings.ContainsFunc(original, unprintable) {
 		return stored
 	}
-	return prefix + original
+	return typed
+}
+
+// Typed returns the text that [Parse] has escaped to a stored name. It returns any other name unchanged.
+func Typed(stored string) string {
+	prefix, rest := cutDerived(stored)
+	if original := message.UnescapeName(rest); original != rest && Parse(prefix+original) == stored {
+		return prefix + original
+	}
+	return stored
+}
+
+// Same reports whether people would type two names alike. RocketMQ stores a name such as "a.b" without escapes.
+func Same(a, b string) bool { return a == b || Parse(a) == Parse(b) }
+
+// Among reports whether a list has a name, in the sense of [Same].
+func Among(list []string, name string) bool {
+	return slices.ContainsFunc(list, func(other string) bool { return Same(other, name) })
 }
 
 func unprintable(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) }

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/text/shell"
 )
@@ -82,6 +83,14 @@ func (s *Server) bodyFlags() []string {
 // listFlags returns the flags for the messages and the columns of a form.
 func (s *Server) listFlags(f *form) []string {
 	return slices.Concat(f.chosen.Args(), options("--column", f.ColumnList()), s.bodyFlags())
+}
+
+// ownFlag returns the flag that leaves out the store's own bookkeeping, unless the topics of a form do so.
+func ownFlag(f *form) []string {
+	if topics := f.chosen.Topics; len(topics) > 0 && !slices.ContainsFunc(topics, names.Added) {
+		return nil
+	}
+	return []string{"--messages"}
 }
 
 // messageCommands returns the commands for the parts of a message's page.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
@@ -92,8 +91,6 @@ func (d *download) addMessage(m *read.LogRecord) error {
 		return err
 	case d.sheet == nil:
 		return d.lines.Encode(d.Row(m, batch))
-	case names.Added(string(m.Topic)):
-		return nil
 	}
 	if err := d.AddCells(d.sheet, m, batch); err != nil {
 		return err

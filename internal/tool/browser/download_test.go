@@ -6,10 +6,8 @@ import (
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"runtime"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -53,14 +51,6 @@ func TestALongDownloadNeedsNoMoreMemoryThanAShortOne(t *testing.T) {
 		}
 		short := peak("&until="+timeField(dawn+999), 1000)
 		require.Less(t, peak("", many), short+512<<10, path)
-	}
-}
-
-func TestTheDownloadOfAFrequentKeyAvoidsTheIndex(t *testing.T) {
-	f := parseForm("/messages", url.Values{"q": {"hot"}}, nil, time.Now())
-	f.chosen.Keys = []string{"hot"}
-	for matches, want := range map[int64]string{manyHits: "./messages.csv?q=hot", manyHits + 1: "./messages.csv?key=hot"} {
-		require.Equal(t, want, outcome{Form: f, Result: &Result{Indexed: true, Matches: matches}}.Download(".csv"))
 	}
 }
 

@@ -2,19 +2,18 @@ package browser
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strconv"
 
-	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/forensics/explain"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/removal"
-	"github.com/rocketstore/rocketstore/internal/forensics/storefs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/page"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -51,7 +50,11 @@ type recordList struct {
 
 // records lists records in log order.
 func (s *Server) records(r *http.Request) (*View, error) {
-	from, err := number(r, "from", 64)
+	from, err := Number(r, "from", 64)
+	if err != nil {
+		return nil, err
+	}
+	to, err := Number(r, "to", 64)
 	if err != nil {
 		return nil, err
 	}
@@ -64,11 +67,12 @@ func (s *Server) records(r *http.Request) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
+	var met damage
 	begun := int64(-1)
 	removals := s.removals(r.Context())
 	batches := s.dir.BatchFinder()
 	defer batches.Close()
-	for rec, err := range s.dir.Log(r.Context(), read.LogRange{From: from}, finding.Ignore) {
+	for rec, err := range s.dir.Log(r.Context(), read.LogRange{From: from, To: to}, met.add) {
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +81,7 @@ func (s *Server) records(r *http.Request) (*View, error) {
 		}
 		if len(list.Rows) == pageRows || rec.PhysicalOffset-begun > pageBytes {
 			list.Next = rec.PhysicalOffset
-			list.NextLink = "./records?" + url.Values{"from": {strconv.FormatInt(list.Next, 10)}, "topic": {list.Topic}}.Encode()
+			list.NextLink = page.Changed("/records", r.URL.Query(), "from", list.Next)
 			break
 		}
 		if find.Match(s.dir, &chosen.Filter, &rec) {
@@ -91,86 +95,14 @@ func (s *Server) records(r *http.Request) (*View, error) {
 			})
 		}
 	}
-	spec.From, spec.To = from, list.Next
-	return &View{Title: "Records", template: "records", content: list, commands: []Command{s.Command("cat", spec.Args())}}, nil
+	spec.From, spec.To = from, cmp.Or(list.Next, to)
+	return &View{Title: "Records", template: "records", content: list, damage: met, commands: []Command{s.Command("cat", spec.Args())}}, nil
 }
 
 // removals returns what can be read of the catalog. The summary page reports the rest.
 func (s *Server) removals(ctx context.Context) *removal.Catalog {
 	c, _ := removal.ReadCatalog(ctx, s.dir, finding.Ignore)
 	return c
-}
-
-// queueRow is one row of the list of queues.
-type queueRow struct {
-	read.QueueFiles
-	First int64
-}
-
-// queueList is the content of the list of queues.
-type queueList struct {
-	Rows   []queueRow
-	More   int
-	Unread string // the queues that could not be listed, "" for none
-}
-
-// queues lists the queues.
-func (s *Server) queues(*http.Request) (*View, error) {
-	all, err := s.dir.QueueFiles(read.QueueFilter{})
-	if err != nil && len(all) == 0 {
-		return nil, err
-	}
-	list := queueList{More: max(0, len(all)-pageFiles)}
-	if err != nil {
-		list.Unread = err.Error()
-	}
-	for _, q := range all[:min(len(all), pageFiles)] {
-		first := s.dir.KeptOf(q.Topic, q.QueueID).Lower(storefs.StartOf(q.Segments) / consumequeue.UnitSize)
-		list.Rows = append(list.Rows, queueRow{q, first})
-	}
-	command := s.Command("queues").noting("It lists the units of each queue.")
-	return &View{Title: "Queues", template: "queues", content: list, commands: []Command{command}}, nil
-}
-
-// unitList is the content of a queue's page.
-type unitList struct {
-	Topic string
-	Queue int32
-	Rows  []read.QueueUnit
-	Floor int64 // the messages below it are removed
-	Next  int64
-}
-
-// queue lists the units of a queue.
-func (s *Server) queue(r *http.Request) (*View, error) {
-	id, err := number(r, "id", 32)
-	if err != nil {
-		return nil, err
-	}
-	from, err := number(r, "from", 64)
-	if err != nil {
-		return nil, err
-	}
-	list := unitList{Topic: r.URL.Query().Get("topic"), Queue: int32(id)}
-	list.Floor = s.removals(r.Context()).Floors(list.Topic)[list.Queue]
-	for at := from; len(list.Rows) < pageRows; at++ {
-		u, ok, err := s.dir.UnitAt(list.Topic, list.Queue, at)
-		if err != nil {
-			return nil, err
-		}
-		if !ok {
-			break
-		}
-		list.Rows = append(list.Rows, u)
-		list.Next = at + 1
-	}
-	if len(list.Rows) < pageRows {
-		list.Next = 0
-	}
-	return &View{
-		Title: fmt.Sprintf("Queue %s/%d", names.EscapeControls(names.Show(list.Topic)), id), template: "queue", content: list,
-		commands: []Command{s.Command("queues", "--topic", list.Topic, "--queue", id)},
-	}, nil
 }
 
 // hexRow is a line of bytes.
@@ -190,21 +122,24 @@ type hexView struct {
 	Rows          []hexRow
 	Before, After string
 	Files         []string
+	Next          int64 // the position of the next page of files
 }
 
 // hex explains the bytes around an offset.
 func (s *Server) hex(r *http.Request) (*View, error) {
-	off, err := number(r, "offset", 64)
+	off, err := Number(r, "offset", 64)
 	if err != nil {
 		return nil, err
 	}
 	v := hexView{File: r.URL.Query().Get("file"), Offset: off}
 	if v.File == "" {
-		v.Files, err = s.dir.Files(r.Context(), pageFiles)
-		command := s.Command("stat").noting("It sums up these files.")
-		return &View{Title: "Bytes", template: "hex", content: v, commands: []Command{command}}, err
+		return s.files(r)
 	}
 	x, err := explain.Byte(s.dir, v.File, off)
+	if errors.Is(err, explain.ErrNothingThere) && explain.Exists(s.dir, v.File, off) {
+		v.What = names.EscapeControls(err.Error())
+		return &View{Title: "Bytes of " + names.EscapeControls(v.File), template: "hex", content: v}, nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", v.File, err)
 	}
@@ -218,12 +153,22 @@ func (s *Server) hex(r *http.Request) (*View, error) {
 			v.lines(x, x.AroundOffset, x.Around, "…", "")
 		}
 	}
-	if x.Start > 0 {
-		v.Before = page.HexLink(x.File, x.Start-1)
-	}
-	v.After = page.HexLink(x.File, x.Start+max(x.Size, 1))
+	v.Before, v.After = s.hexLink(x.File, x.Start-1), s.hexLink(x.File, x.Start+max(x.Size, 1))
 	command := s.Command("explain", operands{x.File, strconv.FormatInt(off, 10)})
 	return &View{Title: "Bytes of " + names.EscapeControls(x.File), template: "hex", content: v, commands: []Command{command}}, nil
+}
+
+// files lists the files of the store.
+func (s *Server) files(r *http.Request) (*View, error) {
+	from, err := Number(r, "from", 31)
+	if err != nil {
+		return nil, err
+	}
+	all, err := s.dir.Files(r.Context(), int(from)+pageFiles+1)
+	var v hexView
+	v.Files, v.Next = pageOf(all, from, pageFiles)
+	command := s.Command("stat").noting("It sums up these files.")
+	return &View{Title: "Bytes", template: "hex", content: v, commands: []Command{command}}, err
 }
 
 // lines adds the bytes of a field, 16 to a line.

@@ -36,10 +36,13 @@ type form struct {
 	Before, Marked, Behind string // the expression, split at the mistake
 	Address                string // of this page, with relative times resolved
 
-	values url.Values // the parameters that are known and not empty, without the position in the list
-	chosen *selection.Selection
-	groups []string
-	query  Query
+	values  url.Values // the parameters that are known and not empty, without the position in the list
+	chosen  *selection.Selection
+	groups  []string
+	stuckAt int64  // ms
+	behind  string // a group
+	lag     int64  // of that group, once the form is prepared
+	query   Query
 }
 
 // readForm parses a request.
@@ -59,7 +62,10 @@ func parseForm(path string, given url.Values, bodies *body.Decoder, now time.Tim
 	fields, others := selectionFields(&spec, now), []string{"column", "q", "order", "whole"}
 	if f.IsPending() {
 		fields = slices.Insert(fields, 1, field{Name: "group", Label: "Group", Hint: "all", set: several(&f.groups, storedName)})
+		fields = append(fields, field{Name: "stuck-at", Label: "Stuck at", Hint: "now", Rare: true, set: once(&f.stuckAt, timeParser(where.ParseTime, now))})
 		others = []string{"column", "kind"}
+	} else if strings.HasPrefix(path, "/messages") {
+		fields = append(fields, field{Name: "behind", Label: "In the lag of", Hint: "a group", Rare: true, set: once(&f.behind, storedName)})
 	}
 	for _, name := range others {
 		f.keep(name, given[name])
@@ -81,9 +87,16 @@ func parseForm(path string, given url.Values, bodies *body.Decoder, now time.Tim
 	if given.Has("keys-from") {
 		f.check("keys-from", errors.New(`the server reads no files outside the store: paste the list into "Keys"`))
 	}
+	understood := map[string]string{}
+	for name, ms := range map[string]int64{"since": spec.Since, "until": spec.Until, "stuck-at": f.stuckAt} {
+		if ms != 0 {
+			f.values.Set(name, timeField(ms)) // so that a shared address shows the same messages later
+			understood[name] = timeInput(ms, now.Location())
+		}
+	}
 	f.compile(spec, bodies)
-	f.readPosition()
-	f.show(fields, map[string]string{"since": timeInput(spec.Since, now.Location()), "until": timeInput(spec.Until, now.Location())})
+	f.readPosition(given)
+	f.show(fields, understood)
 	return f
 }
 
@@ -93,8 +106,12 @@ func (f *form) IsPending() bool { return strings.HasPrefix(f.Path, "/pending") }
 // keep records the values of a parameter that are not empty, and returns them.
 func (f *form) keep(name string, texts []string) []string {
 	for _, text := range texts {
-		if text = strings.TrimSpace(text); text != "" {
+		switch trimmed := strings.TrimSpace(text); {
+		case trimmed == "":
+		case name == "text": // it must match exactly
 			f.values.Add(name, text)
+		default:
+			f.values.Add(name, trimmed)
 		}
 	}
 	return f.values[name]
@@ -110,11 +127,6 @@ func (f *form) refuseIgnored(given url.Values) {
 }
 
 func (f *form) compile(spec selection.Spec, bodies *body.Decoder) {
-	for name, ms := range map[string]int64{"since": spec.Since, "until": spec.Until} {
-		if ms != 0 {
-			f.values.Set(name, timeField(ms)) // so that a shared address shows the same messages later
-		}
-	}
 	if spec.Until > 0 && spec.Until < spec.Since {
 		f.check("until", errors.New("the range ends before it begins; swap the two times"))
 	}
@@ -133,17 +145,26 @@ func (f *form) compile(spec selection.Spec, bodies *body.Decoder) {
 	}
 }
 
-func (f *form) readPosition() {
+func (f *form) readPosition(given url.Values) {
 	f.query = Query{OldestFirst: f.Order == "oldest", Whole: f.values.Has("whole")}
 	if f.Order != "" && f.Order != "oldest" && f.Order != "newest" {
 		f.check("order", fmt.Errorf("%q must be newest or oldest", f.Order))
 	}
-	if f.After != "" {
-		at, err := ParsePlace(f.After)
-		f.check("after", err)
-		f.query.After = &at
+	place := func(name, text string) *Place {
+		if text == "" {
+			return nil
+		}
+		at, err := ParsePlace(text)
+		f.check(name, err)
+		return &at
 	}
-	f.Address = f.after(f.query.After)
+	f.query.After, f.query.Resume = place("after", f.After), place("resume", given.Get("resume"))
+	for _, text := range given["found"] {
+		if at := place("found", text); at != nil {
+			f.query.Found = append(f.query.Found, *at)
+		}
+	}
+	f.Address = f.With("after", f.After)
 }
 
 // show makes an input for each value. A rare one that has a value is not hidden. understood replaces the values as typed.
@@ -155,7 +176,7 @@ func (f *form) show(fields []field, understood map[string]string) {
 		}
 		for i, text := range f.values[in.Name] {
 			in.Value, in.Rare = cmp.Or(understood[in.Name], text), false
-			if in.Name == "topic" || in.Name == "group" {
+			if page.TakesName(in.Name) {
 				in.Value = names.Show(text)
 			}
 			f.Fields = append(f.Fields, in)
@@ -177,7 +198,9 @@ func (f *form) view(title, doing string, rest func(context.Context, *Stream) err
 func (f *form) Has(parameters ...string) bool { return slices.ContainsFunc(parameters, f.values.Has) }
 
 // Narrows reports whether the form leaves out any messages.
-func (f *form) Narrows() bool { return len(f.chosen.Args()) > 0 || f.Has("group", "kind") }
+func (f *form) Narrows() bool {
+	return len(f.chosen.Args()) > 0 || f.Has("group", "kind", "stuck-at", "behind")
+}
 
 // ColumnList returns the columns as one text, with some added.
 func (f *form) ColumnList(more ...string) string {
@@ -205,12 +228,20 @@ func (f *form) At(path string, namesAndValues ...any) string {
 	return page.Changed(path, f.values, namesAndValues...)
 }
 
-// after returns the address of the page that follows a place, or of the first page for nil.
-func (f *form) after(p *Place) string {
+// decided is like At, for a prepared form. The address names what the search box was taken for: a key, an id or text.
+func (f *form) decided(path string, namesAndValues ...any) string {
+	c, values := f.chosen, maps.Clone(f.values)
+	values["id"] = c.IDs
+	box := []any{"q", "", "order", "", "whole", "", "text", c.Text, "where", c.Where, "key", strings.Join(c.Keys, " ")}
+	return page.Changed(path, values, append(box, namesAndValues...)...)
+}
+
+// resumeAt returns the address at which this page goes on after it was stopped at a place. The script adds the rows so far.
+func (f *form) resumeAt(p *Place) string {
 	if p == nil {
-		return f.With()
+		return f.Address
 	}
-	return f.With("after", p)
+	return f.With("after", f.After, "resume", p)
 }
 
 // check records the first mistake.
@@ -244,12 +275,4 @@ func plainText(q string) (string, bool) {
 		return text, true
 	}
 	return q, !operator.MatchString(q) || neverExpression.MatchString(q)
-}
-
-// keyLink returns the address of the search for a key, which may look like an expression.
-func keyLink(key string) string {
-	if text, ok := plainText(key); !ok || text != key || names.EscapeControls(key) != key {
-		key = strconv.Quote(key)
-	}
-	return page.Link("/messages", "q", key)
 }

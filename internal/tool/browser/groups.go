@@ -7,52 +7,59 @@ import (
 	"net/http"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/page"
+	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
-// counted is the result of one pass over the log.
-type counted struct {
-	stat   *stat.Result
+// tally is the result of reading the whole store.
+type tally[T any] struct {
+	value  T
+	at     int64 // ms
 	damage damage
 }
 
-// statList is one page of a list that comes from the statistics.
-type statList[T any] struct {
-	Rows        []T
+// counter reads the whole store.
+type counter[T any] func(ctx context.Context, progress func(done, total int64), report func(finding.Finding)) (T, error)
+
+// statList is one page of a list that comes from a tally.
+type statList[R any] struct {
+	Rows        []R
 	Name        string // the parameter of that name
 	At          int64
 	Again, Next string // addresses
 }
 
-// listView returns a page of the rows that all derives from the statistics. fill, if not nil, completes each row that is shown.
-func listView[T any](s *Server, r *http.Request, title string, all func(*stat.Result, string) ([]T, Command), fill func(context.Context, []T)) (*View, error) {
-	from, err := number(r, "from", 32)
+// listView returns a page of the rows that all derives from a tally. fill, if not nil, completes each row that is shown.
+func listView[T, R any](
+	r *http.Request, title string, cache *Cache[tally[T]], count counter[T], all func(T, string) ([]R, Command), fill func(context.Context, []R),
+) (*View, error) {
+	from, err := Number(r, "from", 32)
 	name := r.URL.Query().Get("name")
 	return &View{Title: title, Doing: "Counting messages", Rest: func(ctx context.Context, out *Stream) error {
-		c, err := s.stat.Get(ctx, r.URL.Query().Get("again") != "", func() (c *counted, err error) {
-			c = &counted{}
-			o := stat.Options{LogOnly: true, Progress: func(done, total int64) { out.progress(done, total, "", "") }}
-			c.stat, err = stat.Run(ctx, s.dir, o, c.damage.add)
-			return c, err
+		t, err := cache.Get(ctx, r.URL.Query().Get("again") != "", func() (t *tally[T], err error) {
+			t = &tally[T]{at: time.Now().UnixMilli()}
+			t.value, err = count(ctx, func(done, total int64) { out.progress(done, total, "", "") }, t.damage.add)
+			return t, err
 		})
 		if err != nil {
 			return err
 		}
-		out.damage = c.damage
-		rows, command := all(c.stat, name)
+		out.damage = t.damage
+		rows, command := all(t.value, name)
 		out.Show(command)
-		list := statList[T]{Rows: rows[min(int(from), len(rows)):], Name: name, At: c.stat.At, Again: page.Link(r.URL.Path, "name", name, "again", 1)}
-		if len(list.Rows) > pageRows {
-			list.Rows, list.Next = list.Rows[:pageRows], page.Link(r.URL.Path, "name", name, "from", from+pageRows)
+		rows, next := pageOf(rows, from, pageRows)
+		list := statList[R]{Rows: rows, Name: name, At: t.at, Again: page.Link(r.URL.Path, "name", name, "again", 1)}
+		if next > 0 {
+			list.Next = page.Link(r.URL.Path, "name", name, "from", next)
 		}
 		if fill != nil {
-			fill(ctx, list.Rows)
+			fill(ctx, rows)
 		}
 		out.Write(path.Base(r.URL.Path), list)
 		return nil
@@ -64,26 +71,26 @@ func nameHas(stored, part string) bool {
 	return strings.Contains(strings.ToLower(names.Show(stored)), strings.ToLower(part))
 }
 
-// topicRow is a topic with its share of the log.
-type topicRow struct {
-	stat.Share
-	Total int64 // bytes of all topics
+// countLags returns the lags. It counts the dead letters with the query of their links.
+func (s *Server) countLags(ctx context.Context, progress func(done, total int64), report func(finding.Finding)) (*stat.Result, error) {
+	result, err := stat.Run(ctx, s.dir, stat.Options{LogOnly: true, Progress: progress}, report)
+	if err != nil || len(result.DeadLetters) == 0 {
+		return result, err
+	}
+	clear(result.DeadLetters)
+	for it, err := range pending.List(ctx, s.dir, pending.Query{Kinds: []string{pending.Dead}}, report) {
+		if err != nil {
+			report(unreadable(err))
+			break
+		}
+		result.DeadLetters[it.Group]++
+	}
+	return result, ctx.Err()
 }
 
-// topics lists the topics, the largest first.
-func (s *Server) topics(r *http.Request) (*View, error) {
-	return listView(s, r, "Topics", func(stat *stat.Result, part string) (rows []topicRow, _ Command) {
-		for _, t := range stat.Topics {
-			if nameHas(t.Name, part) {
-				rows = append(rows, topicRow{t, stat.RecordBytes()})
-			}
-		}
-		var filter []string
-		if part != "" {
-			filter = []string{"--where", "lower(topic) contains " + strconv.Quote(strings.ToLower(part))}
-		}
-		return rows, s.Command("top", "--by", "topic", "-n", 0, filter)
-	}, nil)
+// Lags returns the lags in the topics that hold messages, the largest first.
+func Lags(result *stat.Result) []stat.GroupLag {
+	return slices.DeleteFunc(slices.Clone(result.Lags), func(l stat.GroupLag) bool { return names.Added(l.Topic) })
 }
 
 // Group sums up a group.
@@ -97,12 +104,13 @@ type Group struct {
 func Groups(stat *stat.Result) []*Group {
 	groups := map[string]*Group{}
 	group := func(name string) *Group {
-		if groups[name] == nil {
-			groups[name] = &Group{Name: name}
+		stored := names.Parse(name)
+		if groups[stored] == nil {
+			groups[stored] = &Group{Name: name}
 		}
-		return groups[name]
+		return groups[stored]
 	}
-	for _, l := range stat.Lags {
+	for _, l := range Lags(stat) {
 		g := group(l.Group)
 		g.Lag, g.Queues, g.Behind = g.Lag+l.Lag, g.Queues+1, g.Behind+min(l.Lag, 1)
 		if len(g.Topics) <= rowKeys && !slices.Contains(g.Topics, l.Topic) {
@@ -113,14 +121,14 @@ func Groups(stat *stat.Result) []*Group {
 		}
 	}
 	for name, n := range stat.DeadLetters {
-		group(name).Dead = n
+		group(name).Dead += n
 	}
 	return slices.SortedFunc(maps.Values(groups), func(a, b *Group) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Name, b.Name)) })
 }
 
 // groups lists the groups, the largest lag first.
 func (s *Server) groups(r *http.Request) (*View, error) {
-	return listView(s, r, "Groups", func(stat *stat.Result, part string) ([]*Group, Command) {
+	return listView(r, "Groups", s.lagTally, s.countLags, func(stat *stat.Result, part string) ([]*Group, Command) {
 		rows := slices.DeleteFunc(Groups(stat), func(g *Group) bool { return !nameHas(g.Name, part) })
 		var filter []string
 		if part != "" {
@@ -148,10 +156,9 @@ func (s *Server) group(r *http.Request) (*View, error) {
 	if name == "" {
 		return nil, badRequest{"name: the address must name a group, as in /group?name=billing"}
 	}
-	return listView(s, r, "Group "+names.Show(name), func(stat *stat.Result, _ string) (rows []lagRow, _ Command) {
-		stored := names.Parse(name)
-		for _, l := range stat.Lags {
-			if l.Group == name || l.Group == stored {
+	return listView(r, "Group "+names.Show(name), s.lagTally, s.countLags, func(stat *stat.Result, _ string) (rows []lagRow, _ Command) {
+		for _, l := range Lags(stat) {
+			if names.Same(l.Group, name) {
 				rows = append(rows, lagRow{GroupLag: l})
 			}
 		}

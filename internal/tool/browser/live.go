@@ -18,125 +18,133 @@ import (
 
 const (
 	liveStart = 10 // earlier matches, as in "storectl tail"
-	livePoll  = 200 * time.Millisecond
-	// liveRate limits the rows per second. A browser would fall behind a busy log, and show old messages as new.
-	liveRate = 100
+	// liveRows limits the rows of one answer. A browser would fall behind a busy log, and show old messages as new.
+	liveRows = 100
+	// liveTime limits how long one answer reads a log that does not end.
+	liveTime = time.Second
+	// livePatience is the time for which invalid bytes may be a write in progress.
+	livePatience = 100 * time.Millisecond
 )
 
-// live shows the last matches, and then new ones until the connection closes.
+// live shows the last matches, or those after a place, and ends with the address of the next ones. The script asks for that
+// address each second. An endless answer would hold one of the six connections that a browser opens to a server.
 func (s *Server) live(r *http.Request) (*View, error) {
 	f := s.readForm(r)
-	return f.view("Live", "Following the log", func(ctx context.Context, out *Stream) error {
-		if err := s.prepare(ctx, f, out.damage.add); err != nil {
+	return f.view("Live", "Reading the end of the log", func(ctx context.Context, out *Stream) (err error) {
+		if err := s.prepare(ctx, f, out.Report); err != nil {
 			return err
 		}
-		out.Show(s.Command("tail", "-f", s.listFlags(f)))
-		l := &feed{out: out, form: f, rows: s.newRowMaker(ctx, f.Columns)}
+		out.Show(s.Command("tail", "-f", ownFlag(f), s.listFlags(f)))
+		l := &feed{dir: s.dir, out: out, form: f, rows: s.newRowMaker(ctx, f.Columns), after: f.After}
 		defer l.rows.batches.Close()
 		out.Write("rows", f.Table())
-		defer out.Write("endrows", nil)
-		return l.run(ctx, s.dir)
+		if f.After == "" {
+			err = l.begin(ctx)
+		} else {
+			l.follow(ctx)
+		}
+		out.Write("endrows", nil)
+		if err == nil {
+			out.Write("newer", f.decided("/live", "after", l.after))
+		}
+		return err
 	}), nil
 }
 
 // feed writes the rows of a live page, the oldest first.
 type feed struct {
-	out            *Stream
-	form           *form
-	rows           *rowMaker
-	last           Place     // of the last row
-	second         time.Time // when the counts began
-	shown, leftOut int64
-	warned         int // warnings of the expression
+	dir   *read.Dir
+	out   *Stream
+	form  *form
+	rows  *rowMaker
+	after string // the place up to which the log has been searched
 }
 
-func (l *feed) run(ctx context.Context, d *read.Dir) (err error) {
-	q := l.form.query
-	if q.After == nil {
-		if q.After, err = l.begin(ctx, d, q); err != nil {
-			return err
-		}
-	}
-	o := read.TailOptions{WholeBatches: true, Wait: func(ctx context.Context) error {
-		l.endSecond()
-		l.out.flush()
-		l.rows.batches.Close() // retention may delete its segment
-		l.rows.batches = d.BatchFinder()
-		wait.For(ctx, livePoll)
-		return ctx.Err()
-	}}
-	q.OldestFirst, q.Filter = true, l.form.chosen.Bounded()
-	if q.After != nil {
-		o.From = max(0, q.After.PhysicalOffset)
-	}
-	walker{d, &q.Filter, l.report}.walk(ctx, d.Tail(ctx, o, l.report), func(at Place, m *read.LogRecord) bool {
-		l.endSecond()
-		switch {
-		case !q.isAhead(at):
-		case l.shown == liveRate:
-			l.leftOut++
-		default:
-			l.shown++
-			l.write(l.rows.row(at, m))
-		}
-		return true
-	}, nil)
-	return ctx.Err()
+// beforeAll is the value of "after" for a log without records.
+const beforeAll = "0_0_0_0_"
+
+// pass notes that the record at a physical offset has been searched.
+func (l *feed) pass(offset int64) {
+	l.after = Place{PhysicalOffset: offset, Item: math.MaxInt32}.String()
 }
 
-// begin writes the last matches. It returns the place up to which the log has been searched.
-func (l *feed) begin(ctx context.Context, d *read.Dir, q Query) (*Place, error) {
+// begin writes the last matches.
+func (l *feed) begin(ctx context.Context) error {
 	var rows []row
-	q.OldestFirst, q.Rows, q.After = false, liveStart, &Place{PhysicalOffset: math.MaxInt64 - 1}
-	result, err := Search(ctx, d, q, Sink[row]{
+	q := l.form.query
+	q.OldestFirst, q.Rows, q.After, q.Resume = false, liveStart, &Place{PhysicalOffset: math.MaxInt64 - 1}, nil
+	result, err := Search(ctx, l.dir, q, Sink[row]{
 		Row: l.rows.row, Emit: func(r row) { rows = append(rows, r) }, Progress: func(Progress) {}, Report: l.report,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, r := range slices.Backward(rows) {
-		l.write(r)
+		l.out.Write("row", r)
 	}
 	if rows == nil {
-		l.note(strings.Join(append([]string{"Nothing has matched so far"}, l.form.chosen.Explain(ctx, d)...), "; ")+".", "")
+		l.note(named{Name: strings.Join(append([]string{"No earlier message matches"}, l.form.chosen.Explain(ctx, l.dir)...), "; ") + "."})
 	}
-	l.out.flush()
-	if result.Bytes == 0 {
-		return nil, nil
+	l.after = beforeAll
+	if result.Bytes > 0 {
+		l.pass(result.Last)
 	}
-	return &Place{PhysicalOffset: result.Last, Item: math.MaxInt32}, nil
+	return nil
 }
 
-func (l *feed) write(r row) {
-	l.last, r.Resume = r.Place, l.form.after(&r.Place)
-	l.out.Write("row", r)
+// follow writes the matches from the form's place to the end of the log.
+func (l *feed) follow(ctx context.Context) {
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	q, began, waited := l.form.query, time.Now(), false
+	q.OldestFirst, q.Filter = true, l.form.chosen.Bounded()
+	o := read.TailOptions{From: max(0, q.After.PhysicalOffset), WholeBatches: true, Patience: 2, Wait: func(ctx context.Context) error {
+		if waited {
+			end()
+		}
+		waited = true
+		wait.For(ctx, livePatience)
+		return ctx.Err()
+	}}
+	var shown, leftOut, lastShown, lastLeftOut int64
+	walker{l.dir, &q.Filter, l.report}.walk(ctx, l.dir.Tail(ctx, o, l.report), func(at Place, m *read.LogRecord) bool {
+		switch {
+		case !q.isAhead(at):
+		case shown >= liveRows && at.PhysicalOffset != lastShown: // a batch stays whole
+			leftOut, lastLeftOut = leftOut+1, at.PhysicalOffset
+		default:
+			shown, lastShown = shown+1, at.PhysicalOffset
+			l.out.Write("row", l.rows.row(at, m))
+		}
+		return true
+	}, func(at Place, _ *read.LogRecord) {
+		l.pass(at.PhysicalOffset)
+		if time.Since(began) > liveTime {
+			end()
+		}
+	})
+	if leftOut > 0 {
+		link := l.form.decided("/messages", "order", "oldest", "from-offset", lastShown+1, "to-offset", lastLeftOut+1)
+		l.note(named{"Too many to show here:", page.Counted(leftOut, "more message"), link})
+	}
+	if warnings := l.form.chosen.SkipWarnings(); warnings != nil {
+		l.note(named{Name: strings.Join(warnings, "; ")})
+	}
 }
 
-// endSecond says what has been left out, once a second is over.
-func (l *feed) endSecond() {
-	if time.Since(l.second) < time.Second {
-		return
-	}
-	if l.leftOut > 0 {
-		l.note("Too fast to show: "+page.Count(l.leftOut)+" more.", l.form.At("/messages", "order", "oldest", "after", l.last))
-	}
-	if warnings := l.form.chosen.SkipWarnings(); len(warnings) > l.warned {
-		l.warned = len(warnings)
-		l.note(strings.Join(warnings, "; "), "")
-	}
-	l.second, l.shown, l.leftOut = time.Now(), 0, 0
-	l.out.flush()
-}
-
-// report shows damage at once, because the page has no end.
+// report shows damage as a row, because the script takes only the rows from an answer.
 func (l *feed) report(f finding.Finding) {
 	known := len(l.out.damage.Findings)
-	l.out.damage.add(f)
+	l.out.Report(f)
 	if len(l.out.damage.Findings) > known {
-		l.note(fmt.Sprintf("This page may lack messages. %s, offset %d: %s: %s", f.File, f.Offset, f.Kind, names.ShowAll(f.Text)), "")
+		l.note(named{Name: fmt.Sprintf("This page may lack messages. %s, offset %d: %s: %s", f.File, f.Offset, f.Kind, names.ShowAll(f.Text))})
 	}
 }
 
-func (l *feed) note(text, link string) {
-	l.out.Write("noterow", map[string]any{"Text": text, "Link": link, "Span": tableWidth(len(l.form.Columns.Names()))})
+// note writes a row with a text, and perhaps a link after it.
+func (l *feed) note(n named) {
+	l.out.Write("noterow", struct {
+		named
+		Span int
+	}{n, tableWidth(len(l.form.Columns.Names()))})
 }

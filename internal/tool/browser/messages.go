@@ -1,13 +1,17 @@
 package browser
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/tool/page"
+	"github.com/rocketstore/rocketstore/internal/tool/pending"
+	"github.com/rocketstore/rocketstore/internal/tool/selection"
 )
 
 // messages searches the store.
@@ -17,11 +21,11 @@ func (s *Server) messages(r *http.Request) (*View, error) {
 		if err := s.prepare(ctx, f, out.damage.add); err != nil {
 			return err
 		}
-		verb := "cat"
 		if f.query.Lookup != nil {
-			verb = "get"
+			out.Show(s.Command("get", s.listFlags(f)))
+		} else {
+			out.Show(s.Command("cat", ownFlag(f), options("--behind", names.Show(f.behind)), s.listFlags(f)))
 		}
-		out.Show(s.Command(verb, s.listFlags(f)))
 		rows := s.newRowMaker(ctx, f.Columns)
 		defer rows.batches.Close()
 		result, err := s.writeRows(ctx, out, f, rows)
@@ -39,15 +43,35 @@ func (s *Server) messages(r *http.Request) (*View, error) {
 
 // prepare completes the query of a valid form. It decides whether the search box holds a key, an id or text.
 func (s *Server) prepare(ctx context.Context, f *form, report func(finding.Finding)) (err error) {
-	f.query.use(f.chosen)
+	q := &f.query
 	if !f.Has("text") {
-		if f.chosen, err = f.query.lookUp(ctx, s.dir, f.chosen.Spec).Compile(s.bodies); err != nil {
+		if f.chosen, err = q.lookUp(ctx, s.dir, f.chosen.Spec).Compile(s.bodies); err != nil {
 			return err
 		}
 	}
+	if q.Lookup != nil && (f.behind != "" || s.hitsRemoved(ctx, q)) {
+		q.Lookup = nil // only "storectl cat" lists those, and it reads the log
+	}
 	f.chosen.Bind(s.dir, report)
-	f.query.use(f.chosen)
-	return nil
+	if f.behind == "" {
+		q.use(f.chosen)
+		return nil
+	}
+	f.lag, err = f.chosen.KeepBehind(ctx, s.dir, f.behind, report)
+	q.use(f.chosen)
+	q.Topics = nil // a retry lies in another topic
+	return err
+}
+
+// hitsRemoved reports whether a lookup finds a removed message.
+func (s *Server) hitsRemoved(ctx context.Context, q *Query) bool {
+	removals := s.removals(ctx)
+	for r, err := range q.inLog(ctx, s.dir, q.Range, finding.Ignore) {
+		if _, removed := removals.RemovalOf(&r.Record); removed && err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // outcome is what a page shows once its search has ended.
@@ -58,39 +82,56 @@ type outcome struct {
 	Fields   []string // further columns
 	Warnings []string
 	Reasons  []string // for an empty answer
-	Waiting  []string // about matches that have not reached their topic
+	Waiting  []named  // the matches that have not reached their topic
+}
+
+// Resumed reports whether the page has been stopped and continued.
+func (o outcome) Resumed() bool { return o.Form.query.Resume != nil }
+
+// Lag returns the lag of the chosen group if the whole list is shorter, or else 0.
+func (o outcome) Lag() int64 {
+	f := o.Form
+	placesAlone := selection.Spec{Topics: f.chosen.Topics, Queues: f.chosen.Queues}
+	isWhole := f.After == "" && !o.Partial && slices.Equal(placesAlone.Args(), f.chosen.Args())
+	if isWhole && o.Matches < f.lag {
+		return f.lag
+	}
+	return 0
 }
 
 // explain adds what only the first page shows.
 func (s *Server) explain(ctx context.Context, o *outcome) {
 	chosen := o.Form.chosen
-	if o.Matches == 0 {
-		o.Reasons = chosen.Explain(ctx, s.dir)
-	} else {
+	switch {
+	case o.Matches > 0:
 		o.Chart = newChart(o.Result, o.Form)
 		o.Warnings = append(o.Warnings, chosen.UnknownTopics(ctx, s.dir)...)
+	case slices.ContainsFunc(chosen.Topics, names.Added):
+		o.Reasons = []string{"this topic holds the store's own bookkeeping, which the page Records lists"}
+	default:
+		o.Reasons = chosen.Explain(ctx, s.dir)
 	}
 	searchedAll := !o.Partial && o.SkippedByTime == 0
-	if o.Matches == 0 || searchedAll { // Elsewhere may read the whole log
-		o.Waiting = chosen.Elsewhere(ctx, s.dir)
+	mayReadAll := o.Matches == 0 || searchedAll
+	if mayReadAll && o.Form.behind == "" && chosen.Elsewhere(ctx, s.dir) != nil {
+		o.Waiting = s.countWaiting(ctx, o.Form)
 	}
 }
 
-// manyHits is the number of matches above which a download reads the log, because a lookup holds all their offsets in memory.
-const manyHits = 1000
-
-// Download returns the address of all matches in a format.
-func (o outcome) Download(suffix string) string {
-	if keys := o.Form.chosen.Keys; o.Indexed && o.Matches > manyHits && len(keys) == 1 {
-		return o.Form.At(o.Form.Path+suffix, "q", "", "key", keys[0])
+// countWaiting counts the matches that have not reached their topic, with the query of their links.
+func (s *Server) countWaiting(ctx context.Context, f *form) (list []named) {
+	kinds := []string{pending.Timer, pending.Delay, pending.Transaction}
+	nouns := []string{"timer", "delayed message", "uncommitted message"}
+	counts := map[string]int64{}
+	for it := range s.listPending(ctx, f, kinds, finding.Ignore) { // the search has reported damage and errors
+		counts[it.Kind]++
 	}
-	return o.Form.Download(suffix)
-}
-
-// PendingLink returns the address of the unfinished messages that match the search.
-func (o outcome) PendingLink() string {
-	c := o.Form.chosen
-	return o.Form.At("/pending", "q", "", "order", "", "whole", "", "text", c.Text, "where", c.Where, "key", strings.Join(c.Keys, " "))
+	for i, kind := range kinds {
+		if n := counts[kind]; n > 0 {
+			list = append(list, named{Value: page.Counted(n, nouns[i]), Link: f.decided("/pending", "kind", kind)})
+		}
+	}
+	return list
 }
 
 // writeRows runs a search, and writes its rows and its progress.
@@ -100,11 +141,11 @@ func (s *Server) writeRows(ctx context.Context, out *Stream, f *form, rows *rowM
 	return Search(ctx, s.dir, f.query, Sink[row]{
 		Row: rows.row, Report: out.damage.add,
 		Emit: func(r row) {
-			r.Resume = f.after(&r.Place)
+			r.Resume = f.resumeAt(&r.Place)
 			out.Write("row", r)
 			out.flush()
 		},
-		Progress: func(p Progress) { out.progress(p.Done, p.Total, page.Count(p.Matches)+" found", f.after(p.Resume)) },
+		Progress: func(p Progress) { out.progress(p.Done, p.Total, page.Count(p.Matches)+" found", f.resumeAt(p.Resume)) },
 	})
 }
 
@@ -127,10 +168,10 @@ func (s *Server) warnings(f *form) []string {
 // chart is a histogram, ready to draw. Each bar is 10 units wide and up to 100 high.
 type chart struct {
 	*Histogram
-	Bars        []bar
-	Units       int
-	Peak        int64
-	Each, Wider string
+	Bars           []bar
+	Units          int
+	Peak, From, To int64
+	Each, Wider    string
 }
 
 // bar is one bar of a chart.
@@ -149,14 +190,21 @@ func newChart(r *Result, f *form) *chart {
 	if len(h.Counts) == 0 {
 		return nil
 	}
-	pad := make([]int64, max(0, minBars-len(h.Counts))/2)
-	h.Start, h.Counts = h.Start-int64(len(pad))*h.Width, slices.Concat(pad, h.Counts, pad)
-	c := &chart{Histogram: &h, Units: 10 * len(h.Counts), Peak: slices.Max(h.Counts), Each: period(h.Width)}
+	before := make([]int64, max(0, minBars-len(h.Counts))/2)
+	after, since, until := before, max(f.chosen.Since, earliest), cmp.Or(f.chosen.Until, maxTime)
+	if f.chosen.Since != 0 { // no bar may lead out of the range
+		before = nil
+	}
+	if f.chosen.Until != 0 {
+		after = nil
+	}
+	h.Start, h.Counts = h.Start-int64(len(before))*h.Width, slices.Concat(before, h.Counts, after)
+	c := &chart{Histogram: &h, Units: 10 * len(h.Counts), Peak: slices.Max(h.Counts), Each: words.Period(h.Width), From: max(h.Start, f.chosen.Since), To: min(h.End(), until)}
 	length := h.End() - h.Start
 	c.Wider = f.With("since", timeField(max(h.Start-length, earliest)), "until", timeField(h.End()+length))
 	for i, n := range h.Counts {
 		from := h.Start + int64(i)*h.Width
-		b := bar{X: 10 * i, Y: 100, From: from, Count: n, Since: timeField(from), Until: timeField(from + h.Width - 1)}
+		b := bar{X: 10 * i, Y: 100, From: max(from, f.chosen.Since), Count: n, Since: timeField(max(from, since)), Until: timeField(min(from+h.Width-1, until))}
 		b.Link = f.With("since", b.Since, "until", b.Until)
 		if n > 0 {
 			b.Y -= max(3, int(100*n/c.Peak))

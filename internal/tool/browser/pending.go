@@ -22,13 +22,13 @@ type pendingPage struct {
 
 // pending lists the unfinished messages in log order.
 func (s *Server) pending(r *http.Request) (*View, error) {
-	from, err := number(r, "from", 63)
+	from, err := Number(r, "from", 63)
 	f := s.readForm(r)
 	if from > 0 {
 		f.Address = f.With("from", from)
 	}
 	return f.view("Pending", "Looking for unfinished messages", func(ctx context.Context, out *Stream) error {
-		args := options("--kind", f.Kind)
+		args := options("--kind", f.Kind, "--stuck-at", timeField(f.stuckAt))
 		for _, group := range f.groups {
 			args = append(args, "--group", names.Show(group))
 		}
@@ -49,7 +49,8 @@ func (s *Server) pending(r *http.Request) (*View, error) {
 // listPending yields the unfinished messages that a form chooses, of some kinds or of all.
 func (s *Server) listPending(ctx context.Context, f *form, kinds []string, report func(finding.Finding)) iter.Seq2[pending.Item, error] {
 	f.chosen.Bind(s.dir, report)
-	return pending.List(ctx, s.dir, pending.Query{Filter: f.chosen.Filter, Range: f.chosen.Range, Groups: f.groups, Kinds: kinds, Losses: true}, report)
+	q := pending.Query{Filter: f.chosen.Filter, Range: f.chosen.Range, Groups: f.groups, Kinds: kinds, StuckAt: f.stuckAt, Losses: true}
+	return pending.List(ctx, s.dir, q, report)
 }
 
 // writePending writes the rows of one page, and counts all.

@@ -2,12 +2,15 @@ package browser
 
 import (
 	"context"
+	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -27,6 +30,9 @@ type Query struct {
 	OldestFirst bool
 	// After is where the previous page ended. Only the first page counts the matches.
 	After *Place
+	// Resume, if not nil, continues a page that was stopped there. Found holds the rows that the page had by then.
+	Resume *Place
+	Found  []Place
 	// Whole reads every segment.
 	Whole bool
 	// Rows is the size of a page. Default 50.
@@ -37,19 +43,20 @@ type Query struct {
 
 // use makes q find the messages of a selection.
 func (q *Query) use(s *selection.Selection) {
-	q.Filter, q.Topics, q.Range, q.Match = s.Filter, s.Topics, s.Range, s.Filter.Where
-	q.Filter.Where = nil
+	q.Filter, q.Topics, q.Range = s.Filter, s.Topics, s.Range
+	if q.Lookup != nil {
+		q.Filter = s.Bounded()
+	}
+	q.Match, q.Filter.Where = q.Filter.Where, nil
 }
 
 // lookUp tries the text of a selection as an id and as a key. If the index has it, q uses the index, and the result names that
-// id or key instead of the text.
+// id or key instead of the text. The other filters have no part in this decision, so that adding one never widens a search.
 func (q *Query) lookUp(ctx context.Context, d *read.Dir, spec selection.Spec) selection.Spec {
-	if spec.Text == "" || q.Whole || len(spec.Keys)+len(spec.IDs) > 0 || q.Range != (read.LogRange{}) {
+	if spec.Text == "" || q.Whole {
 		return spec
 	}
-	byID, byKey := q.Filter, q.Filter
-	byID.ID, byKey.Key = spec.Text, spec.Text
-	filters := []find.Filter{byID, byKey}
+	filters := []find.Filter{{ID: spec.Text}, {Key: spec.Text}}
 	if _, _, err := message.ParseOffsetID(spec.Text); err != nil {
 		filters = filters[1:]
 	}
@@ -58,18 +65,32 @@ func (q *Query) lookUp(ctx context.Context, d *read.Dir, spec selection.Spec) se
 			switch {
 			case err != nil:
 				return spec // the scan needs no index
+			case names.Added(string(r.Topic)):
+				continue
 			case f.Key != "":
-				spec.Keys = []string{f.Key}
+				requireToo(&spec.Keys, &spec.Where, f.Key, "%[1]q in keys || id == %[1]q")
 			case find.Match(d, &f, &r):
-				spec.IDs = []string{f.ID}
+				requireToo(&spec.IDs, &spec.Where, f.ID, "id == %[1]q || msgId == upper(%[1]q)")
 			default: // Find has translated an id from before a conversion
-				spec.IDs = []string{r.ID()}
+				requireToo(&spec.IDs, &spec.Where, r.ID(), "msgId == %q")
 			}
 			q.Lookup, spec.Text = &f, ""
 			return spec
 		}
 	}
 	return spec
+}
+
+// requireToo requires a value. It would widen a list of other values, so it then becomes a condition of the expression.
+func requireToo(list *[]string, where *string, value, condition string) {
+	switch {
+	case len(*list) == 0, slices.Contains(*list, value):
+		*list = []string{value}
+	case *where == "":
+		*where = fmt.Sprintf(condition, value)
+	default:
+		*where = "(" + *where + ") && (" + fmt.Sprintf(condition, value) + ")"
+	}
 }
 
 // inLog yields the records of the log that may match. Those from the index can lie outside the range.
@@ -105,8 +126,8 @@ type walker struct {
 	report func(finding.Finding)
 }
 
-// walk visits messages until visit returns false. It calls passed, if not nil, after each record.
-func (w walker) walk(ctx context.Context, from records, visit func(Place, *read.LogRecord) bool, passed func(Place, int64)) {
+// walk visits messages until visit returns false. The store's own bookkeeping has none. It calls passed, if not nil, after each record.
+func (w walker) walk(ctx context.Context, from records, visit func(Place, *read.LogRecord) bool, passed func(Place, *read.LogRecord)) {
 	var r read.LogRecord // outside the loop, so that it is allocated once
 	var at Place
 	var err error
@@ -118,6 +139,7 @@ func (w walker) walk(ctx context.Context, from records, visit func(Place, *read.
 		case err != nil:
 			w.report(unreadable(err))
 			continue
+		case names.Added(string(r.Topic)):
 		case r.SysFlag.Has(message.FlagInnerBatch):
 			inner := find.Messages(w.dir, w.filter, &r)
 			for i := range inner {
@@ -132,7 +154,7 @@ func (w walker) walk(ctx context.Context, from records, visit func(Place, *read.
 			return
 		}
 		if passed != nil {
-			passed(at, int64(r.Size))
+			passed(at, &r)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"path"
 	"slices"
 	"strconv"
 	"time"
@@ -21,7 +20,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/page"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -51,8 +49,8 @@ type recordPage struct {
 
 // messageAt reads the message that a request names.
 func (s *Server) messageAt(r *http.Request) (Place, *read.LogRecord, error) {
-	off, err := number(r, "offset", 64)
-	item, itemErr := number(r, "item", 32)
+	off, err := Number(r, "offset", 64)
+	item, itemErr := Number(r, "item", 32)
 	at := Place{PhysicalOffset: off, Item: int(item)}
 	if text := r.URL.Query().Get("archived"); text != "" {
 		if at, err = ParsePlace(text); err != nil {
@@ -76,8 +74,8 @@ func (s *Server) record(r *http.Request) (*View, error) {
 	defer rows.batches.Close()
 	p := &recordPage{Damaged: rec.Damaged != "", Link: at.link("/record"), Download: at.link("/body"), AskedHex: r.URL.Query().Get("body") == "hex"}
 	zone, _ := zoneOf(r)
-	p.addFields(rec, zone)
-	if err := p.addRelations(rec, rows); err != nil {
+	p.addFields(s, rec, zone)
+	if err := p.addRelations(s, rec, rows); err != nil {
 		return nil, err
 	}
 	p.addBody(&rec.Record, s.bodies)
@@ -99,7 +97,8 @@ func (s *Server) record(r *http.Request) (*View, error) {
 			p.Inner = append(p.Inner, rows.row(at, &inner[i]))
 		}
 		if len(inner) > pageRows {
-			p.MoreInner = page.Link("/messages", "order", "oldest", "after", at)
+			p.MoreInner = page.Link("/messages", "topic", string(rec.Topic), "queue", rec.QueueID, "order", "oldest",
+				"from-queue-offset", inner[pageRows].QueueOffset, "to-queue-offset", inner[len(inner)-1].QueueOffset+1)
 		}
 	}
 	return v, nil
@@ -109,16 +108,20 @@ func (p *recordPage) add(name string, value any, link string) {
 	p.Fields = append(p.Fields, named{name, names.EscapeControls(fmt.Sprint(value)), link})
 }
 
-func (p *recordPage) addFields(rec *read.LogRecord, zone *time.Location) {
+func (p *recordPage) addFields(s *Server, rec *read.LogRecord, zone *time.Location) {
 	topic := string(rec.Topic)
-	p.add("Topic", names.Show(topic), page.Link("/messages", "topic", topic))
+	p.add("Topic", names.Show(topic), topicLink(topic))
 	if tag := string(message.Lookup(rec.Properties, message.PropertyTags)); tag != "" {
-		p.add("Tag", tag, page.Link("/messages", "topic", topic, "q", "tag == "+strconv.Quote(tag)))
+		p.add("Tag", tag, topicLink(topic, "q", "tag == "+strconv.Quote(tag)))
 	}
 	for key := range message.Keys(string(message.Lookup(rec.Properties, message.PropertyKeys))) {
 		p.add("Key", key, keyLink(key))
 	}
-	p.add("Queue", rec.QueueID, page.Link("/queue", "topic", topic, "id", max(rec.QueueID, 0), "from", max(rec.QueueOffset, 0)))
+	units := ""
+	if topic != "" && rec.QueueID >= 0 && rec.SysFlag.Queued() {
+		units = page.Link("/queue", "topic", topic, "id", rec.QueueID, "from", max(rec.QueueOffset, 0))
+	}
+	p.add("Queue", rec.QueueID, units)
 	p.add("Queue offset", rec.QueueOffset, "")
 	p.add("Born", page.Clock(rec.BornTimestamp, zone)+" at "+fmt.Sprint(rec.BornHost), "")
 	p.add("Stored", page.Clock(rec.StoreTimestamp, zone)+" at "+fmt.Sprint(rec.StoreHost), "")
@@ -128,7 +131,7 @@ func (p *recordPage) addFields(rec *read.LogRecord, zone *time.Location) {
 		p.add("File", rec.File+" ("+rec.Archive+")", "")
 	} else {
 		p.add("Message id", rec.ID(), "")
-		p.add("File", rec.File, page.HexLink(read.PlaceOf(rec)))
+		p.add("File", rec.File, s.hexLink(read.PlaceOf(rec)))
 		p.add("Physical offset", rec.PhysicalOffset, "")
 	}
 	p.add("Bytes", rec.Size, "")
@@ -147,19 +150,19 @@ func (p *recordPage) addFields(rec *read.LogRecord, zone *time.Location) {
 }
 
 // addRelations adds the links to other records.
-func (p *recordPage) addRelations(rec *read.LogRecord, rows *rowMaker) error {
+func (p *recordPage) addRelations(s *Server, rec *read.LogRecord, rows *rowMaker) error {
 	if off := rec.PreparedTransactionOffset; off != 0 {
-		p.add("Prepared message at", off, page.Link("/record", "offset", max(off, 0)))
+		p.add("Prepared message at", off, s.recordLink(off))
 	}
 	if rec.InBatch && rec.Archive == "" {
 		p.add("Part of", fmt.Sprintf("batch at %d", rec.PhysicalOffset), page.Link("/record", "offset", rec.PhysicalOffset))
 	}
 	batch, err := rows.batches.Of(rec)
 	if batch != (read.Batch{}) {
-		p.add("Part of", batch, page.Link("/records", "from", batch.Start))
+		p.add("Part of", batch, page.Link("/records", "from", batch.Start, "to", batch.End))
 	}
 	if e, removed := rows.removals.RemovalOf(&rec.Record); removed {
-		p.add("Removed", names.ShowAll(e.String()), page.Link("/record", "offset", e.At))
+		p.add("Removed", names.ShowAll(e.String()), s.recordLink(e.At))
 	}
 	if text := describe(&rec.Record); text != "" {
 		p.add("Content", clip([]byte(text), pageBody), "")
@@ -229,13 +232,4 @@ func (s *Server) writeWay(ctx context.Context, out *Stream, rec *read.LogRecord)
 		out.Write("trace", events)
 	}
 	return cmp.Or(whyErr, err)
-}
-
-// evidenceLink returns the address of a place in a file: the record's page for the log, otherwise the bytes.
-func evidenceLink(file string, offset int64) string {
-	if dir, name := path.Split(file); dir == "commitlog/" {
-		start, _ := mappedfile.ParseSegmentName(name)
-		return page.Link("/record", "offset", start+offset)
-	}
-	return page.HexLink(file, offset)
 }

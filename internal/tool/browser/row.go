@@ -40,7 +40,7 @@ type row struct {
 	Keys                              []string
 	Damaged, Removed                  bool
 	Batch                             read.Batch
-	Resume                            string // the address of the rows after this one
+	Resume                            string // the address at which a page goes on if it is stopped after this row
 	Archive                           string
 	Pending                           *pending.Item // nil in other lists
 	Cells                             []named

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 )
@@ -26,7 +27,7 @@ type Sink[T any] struct {
 type Progress struct {
 	Done, Total int64 // bytes of segments
 	Matches     int64
-	// Resume is the After of a search that continues with the first row that was not emitted.
+	// Resume is the place after which the first row lies that was not emitted.
 	Resume *Place
 }
 
@@ -53,6 +54,7 @@ type run[T any] struct {
 	sink     Sink[T]
 	out      Result
 	progress Progress
+	counts   bool // it is the first page
 }
 
 // Search searches until the page is complete or ctx ends.
@@ -62,9 +64,12 @@ type run[T any] struct {
 // a search takes the segments in reverse, remembers the last matches of each, and reads those again.
 func Search[T any](ctx context.Context, d *read.Dir, q Query, sink Sink[T]) (*Result, error) {
 	q.Rows, q.Budget = cmp.Or(q.Rows, 50), cmp.Or(q.Budget, 512<<20)
-	s := &run[T]{Query: q, walker: walker{d, &q.Filter, sink.Report}, sink: sink, progress: Progress{Resume: q.After}}
+	s := &run[T]{Query: q, walker: walker{d, &q.Filter, sink.Report}, sink: sink, progress: Progress{Resume: q.After}, counts: q.After == nil}
 	if f, missing := d.MissingLog(ctx); missing {
 		s.report(f)
+	}
+	if q.Resume != nil {
+		s.repeat(ctx)
 	}
 	if q.OldestFirst {
 		s.readArchives(ctx)
@@ -85,7 +90,34 @@ func Search[T any](ctx context.Context, d *read.Dir, q Query, sink Sink[T]) (*Re
 	return &s.out, ctx.Err()
 }
 
+// repeat emits and counts the rows of a stopped page again, and moves the search to where that was stopped.
+func (s *run[T]) repeat(ctx context.Context) {
+	for _, at := range s.Found[:min(len(s.Found), s.Rows)] {
+		if m := s.reread(ctx, at); m != nil && find.Match(s.dir, s.filter, m) && s.matches(m) {
+			s.count(m)
+			s.emit(at, s.sink.Row(at, m))
+		}
+	}
+	s.After, s.progress.Resume = s.Resume, s.Resume
+}
+
+// reread returns the message at a place, or nil.
+func (s *run[T]) reread(ctx context.Context, at Place) *read.LogRecord {
+	m, err := at.read(ctx, s.dir)
+	if ctx.Err() != nil {
+		return nil
+	}
+	if err != nil {
+		s.report(unreadable(err))
+		return nil
+	}
+	return m
+}
+
 func (s *run[T]) count(m *read.LogRecord) {
+	if m.Archive != "" {
+		s.out.Archived++
+	}
 	s.out.Matches++
 	s.out.Times.add(m.StoreTimestamp)
 }
@@ -100,7 +132,7 @@ func (s *run[T]) scan(ctx context.Context) error {
 	}
 	s.progress.Total = totalBytes(spans)
 	for ; len(spans) > 0; spans = spans[1:] {
-		if s.hasMore() && s.After != nil {
+		if s.hasMore() && !s.counts {
 			break
 		}
 		if s.hasMore() && !s.Whole && s.out.Bytes >= s.Budget {
@@ -137,11 +169,11 @@ func (s *run[T]) read(ctx context.Context, in read.LogRange) {
 		if !s.isAhead(at) {
 			return true
 		}
-		if s.matches(m) {
+		if s.matches(m) && !s.isReplaced(ctx, m) {
 			s.count(m)
 			switch {
 			case s.out.Rows == s.Rows:
-				return s.After == nil
+				return s.counts
 			case s.OldestFirst:
 				s.emit(at, s.sink.Row(at, m))
 			default:
@@ -157,7 +189,8 @@ func (s *run[T]) read(ctx context.Context, in read.LogRange) {
 }
 
 // advance counts a record that has been searched up to a place.
-func (s *run[T]) advance(at Place, size int64) {
+func (s *run[T]) advance(at Place, r *read.LogRecord) {
+	size := int64(r.Size)
 	s.out.Last = max(s.out.Last, at.PhysicalOffset)
 	s.out.Bytes += size
 	s.progress.Done += size

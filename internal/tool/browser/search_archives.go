@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 )
 
@@ -18,7 +20,6 @@ func (s *run[T]) readArchives(ctx context.Context) {
 	s.walk(ctx, s.everywhere(ctx, s.dir, s.report), func(at Place, m *read.LogRecord) bool {
 		if at.inArchive() && s.isAhead(at) && s.matches(m) {
 			s.count(m)
-			s.out.Archived++
 			i, _ := slices.BinarySearchFunc(first, at, s.order)
 			first = slices.Insert(first, i, at)
 			first = first[:min(len(first), room)]
@@ -26,27 +27,33 @@ func (s *run[T]) readArchives(ctx context.Context) {
 		return true
 	}, nil)
 	for _, at := range first {
-		switch m, err := at.read(ctx, s.dir); {
-		case ctx.Err() != nil:
-			return
-		case err != nil:
-			s.report(unreadable(err))
-		default:
+		if m := s.reread(ctx, at); m != nil {
 			s.emit(at, s.sink.Row(at, m))
 		}
 	}
 }
 
-// needsArchives reports whether an archive can add to the rows or to the count.
-func (s *run[T]) needsArchives() bool {
-	if s.out.Partial {
+// isReplaced reports whether a record is damaged, and an archive has a copy that is listed instead.
+func (s *run[T]) isReplaced(ctx context.Context, m *read.LogRecord) bool {
+	if m.Damaged == "" {
 		return false
 	}
-	if s.After != nil { // a later page needs only rows, and no count
-		pastArchives := s.OldestFirst && !s.After.inArchive()
-		if s.hasMore() || pastArchives {
+	alone := func(yield func(read.LogRecord, error) bool) { yield(*m, nil) }
+	o := find.ArchiveOptions{Filter: s.Filter, Range: read.LogRange{From: m.PhysicalOffset, To: m.PhysicalOffset + 1}}
+	for r, err := range find.WithArchived(ctx, s.dir, alone, o, finding.Ignore) {
+		if err != nil || r.Archive == "" {
 			return false
 		}
+	}
+	return true
+}
+
+// needsArchives reports whether an archive can add to the rows or to the count.
+func (s *run[T]) needsArchives() bool {
+	pastArchives := s.OldestFirst && s.After != nil && !s.After.inArchive()
+	isComplete := s.hasMore() && !s.counts // a later page needs only rows, and no count
+	if s.out.Partial || pastArchives || isComplete {
+		return false
 	}
 	set := s.dir.Archives()
 	defer set.Close()

@@ -41,7 +41,7 @@ func allPages(t *testing.T, d *read.Dir, q Query) (rows []Place, first *Result) 
 	for {
 		r, err := Search(t.Context(), d, q, collect(&rows))
 		require.NoError(t, err)
-		first, q.After = cmp.Or(first, r), r.Next
+		first, q.After, q.Resume = cmp.Or(first, r), r.Next, nil
 		if r.Next == nil {
 			return rows, first
 		}
@@ -146,7 +146,7 @@ func TestAStoppedSearchEndsAtOnceAndContinuesWithoutLoss(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		var got []Place
 		stopped, sink, seen := q, collect(&got), 0
-		sink.Progress = func(p Progress) { q.After = p.Resume }
+		sink.Progress = func(p Progress) { q.Resume, q.Found = p.Resume, got }
 		stopped.Match = func(r *commitlog.Record) bool {
 			seen++
 			if seen == 1100 {
@@ -158,8 +158,10 @@ func TestAStoppedSearchEndsAtOnceAndContinuesWithoutLoss(t *testing.T) {
 		stop()
 		require.ErrorIs(t, err, context.Canceled)
 		require.Equal(t, 1100, seen)
-		rest, _ := allPages(t, d, q)
-		require.Equal(t, want, append(got, rest...))
+		require.NotEmpty(t, q.Found)
+		all, result := allPages(t, d, q)
+		require.Equal(t, want, all)
+		require.EqualValues(t, len(want), result.Matches)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/explain"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/page"
@@ -39,13 +40,16 @@ type Server struct {
 	unused   *template.Template // a copy of pages for other zones: only a template that has never run can be cloned
 	mux      *http.ServeMux
 	policy   string // Content-Security-Policy
-	stat     *Cache[counted]
+
+	topicTally *Cache[tally[[]topicRow]]
+	lagTally   *Cache[tally[*stat.Result]]
 }
 
 // New returns a server that shows name as the store's name. more defines the templates of pages that the caller adds.
 func New(d *read.Dir, name, more string) (*Server, error) {
+	s := &Server{dir: d, name: name, mux: http.NewServeMux(), topicTally: NewCache[tally[[]topicRow]](), lagTally: NewCache[tally[*stat.Result]]()}
 	t, err := page.New().Funcs(template.FuncMap{
-		"relative": relative, "evidence": evidenceLink,
+		"relative": relative, "evidence": s.evidenceLink, "recordlink": s.recordLink, "hexlink": s.hexLink, "topiclink": topicLink,
 		"times":        func(text string) string { return text },
 		"browserstyle": func() template.CSS { return template.CSS(style.Browser) }, //nolint:gosec // it is a file of this module
 		"script":       func() template.JS { return template.JS(script) },          //nolint:gosec // it is a file of this package
@@ -56,13 +60,12 @@ func New(d *read.Dir, name, more string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	unused, err := t.Clone()
-	if err != nil {
+	s.pages = t
+	if s.unused, err = t.Clone(); err != nil {
 		return nil, err
 	}
-	s := &Server{dir: d, name: name, pages: t, unused: unused, mux: http.NewServeMux(), stat: NewCache[counted]()}
 	s.policy = "default-src 'none'; style-src " + hash(style.Page+style.Browser) + "; script-src " + hash(script) +
-		"; require-trusted-types-for 'script'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+		"; connect-src 'self'; require-trusted-types-for 'script'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 	for path, f := range map[string]func(*http.Request) (*View, error){
 		"/messages": s.messages, "/record": s.record, "/topics": s.topics, "/groups": s.groups, "/group": s.group, "/pending": s.pending,
 		"/live": s.live, "/records": s.records, "/queues": s.queues, "/queue": s.queue, "/hex": s.hex,
@@ -159,8 +162,8 @@ func errorView(err error) *View {
 	return &View{Title: http.StatusText(status), template: "wrong", content: err.Error(), status: status}
 }
 
-// number reads a parameter that must be a number, 0 or more. A missing parameter is 0.
-func number(r *http.Request, name string, bits int) (int64, error) {
+// Number reads a parameter that must be a number, 0 or more. A missing parameter is 0.
+func Number(r *http.Request, name string, bits int) (int64, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
 		return 0, nil
@@ -170,4 +173,12 @@ func number(r *http.Request, name string, bits int) (int64, error) {
 		return 0, badRequest{fmt.Sprintf("%s: %q must be a number, 0 or more", name, text)}
 	}
 	return n, nil
+}
+
+// pageOf returns some rows from a position on, and the position of the next page, or 0.
+func pageOf[T any](rows []T, from int64, size int) (_ []T, next int64) {
+	if rows = rows[min(from, int64(len(rows))):]; len(rows) > size {
+		return rows[:size], from + int64(size)
+	}
+	return rows, 0
 }

@@ -30,6 +30,7 @@ type View struct {
 	status   int       // default 200
 	query    string    // the content of the search box
 	commands []Command // that give the same result
+	damage   damage    // met before Rest
 }
 
 // Stream writes the parts of a page.
@@ -61,7 +62,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, v *View) {
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	out := &Stream{Zone: zone, w: w, pages: pages, cancel: cancel}
+	out := &Stream{Zone: zone, w: w, pages: pages, cancel: cancel, damage: v.damage}
 	tabs := []tab{
 		{"Overview", "/", ""},
 		{"Messages", "/messages", "/record"},
@@ -101,6 +102,9 @@ func (out *Stream) Write(name string, content any) {
 
 // Show writes the commands that give the result of the page.
 func (out *Stream) Show(commands ...Command) { out.Write("commands", commands) }
+
+// Report adds a finding to the notice at the top of the page.
+func (out *Stream) Report(f finding.Finding) { out.damage.add(f) }
 
 func (out *Stream) flush() {
 	_ = http.NewResponseController(out.w).Flush() // a closed connection ends the request's context

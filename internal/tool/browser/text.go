@@ -7,30 +7,17 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
-	"github.com/rocketstore/rocketstore/internal/tool/page"
 )
-
-// period formats a number of ms in its largest unit, rounded down.
-func period(ms int64) string {
-	for _, unit := range []struct {
-		ms   int64
-		name string
-	}{{86_400_000, "d"}, {3_600_000, "h"}, {60_000, "min"}, {1000, "s"}} {
-		if ms >= unit.ms {
-			return page.Count(ms/unit.ms) + " " + unit.name
-		}
-	}
-	return page.Count(ms) + " ms"
-}
 
 // relative describes a time in ms as seen from now.
 func relative(ms int64) string {
 	ahead := ms - time.Now().UnixMilli()
 	if ahead > 0 {
-		return "in " + period(ahead)
+		return "in " + words.Period(ahead)
 	}
-	return period(-ahead) + " ago"
+	return words.Period(-ahead) + " ago"
 }
 
 // timeField formats a time for an address. That is in UTC for everybody. 0 becomes empty.
@@ -83,8 +70,8 @@ func formatJSON(text string) []token {
 	var out []token
 	depth := 0
 	newline := func() string { return "\n" + strings.Repeat("  ", max(0, min(depth, maxIndent))) }
-	words := jsonToken.FindAllString(readableJSON(text), -1)
-	for i, word := range words {
+	parts := jsonToken.FindAllString(readableJSON(text), -1)
+	for i, word := range parts {
 		t := token{Text: word}
 		switch {
 		case word == "{" || word == "[":
@@ -97,7 +84,7 @@ func formatJSON(text string) []token {
 			t.Text += newline()
 		case word == ":":
 			t.Text += " "
-		case i+1 < len(words) && words[i+1] == ":":
+		case i+1 < len(parts) && parts[i+1] == ":":
 			t.Class = "field"
 		case word[0] == '"':
 			t.Class = "string"

@@ -27,9 +27,9 @@ const (
 // Segment is one file of the commit log and the topics that fill it.
 type Segment struct {
 	derive.Segment
-	Records     int64
-	Bytes       int64 // of records
-	First, Last int64 // store times in milliseconds; 0 without a record
+	Records     int64 // with the damaged ones
+	Bytes       int64 // of intact records
+	First, Last int64 // store times in milliseconds; 0 without an intact record
 	Topics      []Use // the largest first, at most five
 	byTopic     map[string]int64
 }
@@ -52,6 +52,7 @@ type Data struct {
 	OpenAll  int64                      // number of all of those
 	Errors   []string                   // what could not be read
 
+	openFrom   int64             // the position of Open among all
 	todo       []finding.Problem // covers the findings that are not listed too
 	store      remedy.Store
 	unfinished *unfinished // nil if the data is not from Collect
@@ -92,7 +93,7 @@ func Collect(ctx context.Context, d *read.Dir, name string) (*Data, error) {
 	}
 	data.Stat = cmp.Or(figures, &stat.Result{})
 	data.collectSegments(ctx, d)
-	data.collectTransactions(ctx, d)
+	data.collectTransactions(ctx, d, 0, finding.Ignore) // the check has the findings
 	data.collectUnfinished(ctx, d, time.Now())
 	return data, ctx.Err()
 }
@@ -121,7 +122,7 @@ func (data *Data) collectSegments(ctx context.Context, d *read.Dir) {
 		for i < len(data.Segments)-1 && data.Segments[i].File != r.File {
 			i++
 		}
-		if i < len(data.Segments) && r.Damaged == "" {
+		if i < len(data.Segments) {
 			data.Segments[i].add(&r)
 		}
 	}
@@ -135,6 +136,9 @@ const maxTopics = 1 << 12
 
 func (s *Segment) add(r *read.LogRecord) {
 	s.Records++
+	if r.Damaged != "" {
+		return
+	}
 	s.Bytes += int64(r.Size)
 	if s.First == 0 || r.StoreTimestamp < s.First {
 		s.First = r.StoreTimestamp
@@ -163,21 +167,17 @@ func (s *Segment) rank() {
 	}
 }
 
-// collectTransactions records the open, given-up and lost transactions.
-func (data *Data) collectTransactions(ctx context.Context, d *read.Dir) {
-	log := d.RecordReader()
-	defer log.Close()
-	for h, err := range transactions.Unfinished(ctx, d, finding.Ignore) {
-		if err == nil {
-			data.OpenAll++
-		}
-		if err == nil && len(data.Open) < maxRows {
-			var t transactions.Transaction
-			t, err = transactions.Describe(&log, h)
-			data.Open = append(data.Open, t)
-		}
+// collectTransactions counts the open, given-up and lost transactions, and records one page of them from a position on.
+func (data *Data) collectTransactions(ctx context.Context, d *read.Dir, from int64, report func(finding.Finding)) {
+	data.openFrom = from
+	for t, err := range transactions.List(ctx, d, transactions.Query{Unfinished: true}, report) {
 		if err != nil {
 			data.addError(err)
+			continue
+		}
+		data.OpenAll++
+		if data.OpenAll > from && len(data.Open) < maxRows {
+			data.Open = append(data.Open, t)
 		}
 	}
 }

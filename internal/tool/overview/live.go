@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/tool/browser"
+	"github.com/rocketstore/rocketstore/internal/tool/listing"
 )
 
 // live serves the pages of this package in a browser.
@@ -41,7 +42,8 @@ func (s *live) report(r *http.Request) (*browser.View, error) {
 			content := newSummary(data, true)
 			content.moveHours(out.Zone)
 			content.Commands = map[string]browser.Command{
-				"sound": s.pages.Command("check"), "behind": s.pages.Command("top", "--by", "lag"), "stuck": s.pages.Command("pending"),
+				"sound": s.pages.Command("check"), "behind": s.pages.Command("top", "--by", "lag"),
+				"stuck": s.pages.Command("pending", "--stuck-at", listing.Clock(data.unfinished.At)),
 			}
 			out.Write("report", content)
 		}
@@ -50,14 +52,15 @@ func (s *live) report(r *http.Request) (*browser.View, error) {
 }
 
 // transactions lists the open transactions.
-func (s *live) transactions(*http.Request) (*browser.View, error) {
+func (s *live) transactions(r *http.Request) (*browser.View, error) {
+	from, err := browser.Number(r, "from", 63)
 	return &browser.View{Title: "Open transactions", Doing: "Reading transactions", Rest: func(ctx context.Context, out *browser.Stream) error {
 		out.Show(s.pages.Command("tx", "--open"))
 		data := &Data{Stat: &stat.Result{}}
-		data.collectTransactions(ctx, s.dir)
+		data.collectTransactions(ctx, s.dir, from, out.Report)
 		if ctx.Err() == nil {
-			out.Write("transactions", newSummary(data, true))
+			out.Write("transactionpage", newSummary(data, true))
 		}
 		return ctx.Err()
-	}}, nil
+	}}, err
 }

@@ -57,7 +57,7 @@ type share struct {
 }
 
 func newSummary(data *Data, live bool) *summary {
-	s := &summary{Data: data, Live: live, Topics: shares(data.Stat.Topics), Hours: shares(data.Stat.Hours), Lags: data.Stat.Lags}
+	s := &summary{Data: data, Live: live, Topics: shares(data.Stat.Topics), Hours: shares(data.Stat.Hours), Lags: browser.Lags(data.Stat)}
 	s.Verdict = verdict.Of(&data.Check, data.todo, len(data.Errors) > 0, data.store)
 	s.Behind = slices.DeleteFunc(browser.Groups(data.Stat), func(g *browser.Group) bool { return g.Lag == 0 })
 	s.Unfinished = data.unfinished
@@ -65,7 +65,7 @@ func newSummary(data *Data, live bool) *summary {
 	s.MoreSegments = max(0, len(data.Segments)-maxSegments)
 	s.ShownSegments = data.Segments[s.MoreSegments:]
 	for _, seg := range s.ShownSegments {
-		if seg.Records > 0 && (s.From == 0 || seg.First < s.From) {
+		if seg.Bytes > 0 && (s.From == 0 || seg.First < s.From) {
 			s.From = seg.First
 		}
 		s.Until = max(s.Until, seg.Last)
@@ -73,7 +73,7 @@ func newSummary(data *Data, live bool) *summary {
 	// The store may contain any times, so their difference may be any number.
 	span := float64(s.Until) - float64(s.From)
 	for _, seg := range s.ShownSegments {
-		if seg.Records == 0 {
+		if seg.Bytes == 0 {
 			continue
 		}
 		b := bar{W: 1000, Y: 16 + 10*len(s.Timeline), Name: seg.File}
@@ -109,8 +109,11 @@ func (s *summary) Warnings() int64 { return s.Check.Findings[finding.Warning] }
 // MoreFindings returns how many errors and warnings are not shown.
 func (s *summary) MoreFindings() int64 { return max(0, s.Errs()+s.Warnings()-int64(len(s.Findings))) }
 
-// OpenMore returns how many open transactions are not shown.
-func (s *summary) OpenMore() int64 { return s.OpenAll - int64(len(s.Open)) }
+// OpenMore returns how many open transactions follow those that are shown.
+func (s *summary) OpenMore() int64 { return max(0, s.OpenAll-s.OpenNext()) }
+
+// OpenNext returns the position of the first of those.
+func (s *summary) OpenNext() int64 { return s.openFrom + int64(len(s.Open)) }
 
 // moveHours names the hours by their beginnings in a zone.
 func (s *summary) moveHours(zone *time.Location) {

@@ -9,21 +9,20 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
-
-// grace is how long a message may be due, or a transaction open, before it counts as stuck. A broker saves its progress sooner.
-const grace = time.Minute
 
 // unfinished sums up the pending messages of a store.
 type unfinished struct {
 	Piles      []*pile // of stuck messages, the largest first
+	At         int64   // the time at which they are stuck, in ms
 	Stuck      int64
 	Waiting    int64 // not due yet
 	Incomplete bool  // a part of the store was not read
 }
 
-// pileKey is what the messages of a pile have in common.
+// pileKey is the query that lists a pile. An empty group selects all groups.
 type pileKey struct{ Kind, Topic, Group string }
 
 // pile counts stuck messages.
@@ -31,6 +30,7 @@ type pile struct {
 	pileKey
 	Count int64
 	Since int64 // ms
+	shown bool  // it is the own pile of a message
 }
 
 // Noun names one message of the pile.
@@ -52,7 +52,7 @@ func (p *pile) Noun() string {
 
 // collectUnfinished counts what "storectl pending" lists.
 func (data *Data) collectUnfinished(ctx context.Context, d *read.Dir, now time.Time) {
-	u, piles := &unfinished{}, map[pileKey]*pile{}
+	u, piles := &unfinished{At: now.UnixMilli()}, map[pileKey]*pile{}
 	report := func(f finding.Finding) { u.Incomplete = u.Incomplete || f.Severity != finding.Info }
 	if f, missing := d.MissingLog(ctx); missing {
 		report(f)
@@ -62,22 +62,32 @@ func (data *Data) collectUnfinished(ctx context.Context, d *read.Dir, now time.T
 			u.Incomplete = true // the check names the file
 			break
 		}
-		since := cmp.Or(it.Due, it.Record.StoreTimestamp)
-		if it.Kind != pending.Dead && it.Kind != pending.GivenUp && since > now.Add(-grace).UnixMilli() {
+		if !it.IsStuckAt(u.At) {
 			u.Waiting++
 			continue
 		}
-		key := pileKey{it.Kind, it.Topic, it.Group}
-		if piles[key] == nil && len(piles) < maxTopics {
-			piles[key] = &pile{pileKey: key, Since: since}
-		}
-		if p := piles[key]; p != nil {
-			p.Count, p.Since = p.Count+1, min(p.Since, since)
-		}
 		u.Stuck++
+		addToPiles(piles, &it)
 	}
+	maps.DeleteFunc(piles, func(_ pileKey, p *pile) bool { return !p.shown })
 	u.Piles = slices.SortedFunc(maps.Values(piles), func(a, b *pile) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
 	})
 	data.unfinished = u
+}
+
+// addToPiles counts a message in each pile whose query lists it: also under the topic that holds it, and without its group.
+func addToPiles(piles map[pileKey]*pile, it *pending.Item) {
+	own := pileKey{it.Kind, names.Parse(it.Topic), names.Parse(it.Group)}
+	for _, topic := range slices.Compact([]string{own.Topic, names.Parse(string(it.Record.Topic))}) {
+		for _, group := range slices.Compact([]string{own.Group, ""}) {
+			key := pileKey{it.Kind, topic, group}
+			if piles[key] == nil && len(piles) < 4*maxTopics {
+				piles[key] = &pile{pileKey: key, Since: it.Since()}
+			}
+			if p := piles[key]; p != nil {
+				p.Count, p.Since, p.shown = p.Count+1, min(p.Since, it.Since()), p.shown || key == own
+			}
+		}
+	}
 }

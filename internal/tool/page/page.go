@@ -23,12 +23,12 @@ import (
 // New returns an empty template with the shared functions.
 func New() *template.Template {
 	return template.New("").Funcs(template.FuncMap{
-		"bytes": Bytes, "percent": percent, "ratio": ratio, "names": names.ShowAll, "link": Link, "hexlink": HexLink,
-		"count": Count, "counted": counted, "name": names.Show,
-		"time":        func(ms int64) string { return Clock(ms, time.UTC) },
-		"recordlink":  func(off int64) string { return Link("/record", "offset", off) },
-		"recordslink": func(off int64) string { return Link("/records", "from", off) },
-		"style":       func() template.CSS { return template.CSS(style.Page) }, //nolint:gosec // it is a file of this module
+		"bytes": Bytes, "percent": percent, "ratio": ratio, "names": names.ShowAll, "link": Link,
+		"count": Count, "counted": Counted, "name": names.Show,
+		"time":       func(ms int64) string { return Clock(ms, time.UTC) },
+		"recordlink": func(int64) string { return "" }, // only a server has these pages
+		"hexlink":    func(string, int64) string { return "" },
+		"style":      func() template.CSS { return template.CSS(style.Page) }, //nolint:gosec // it is a file of this module
 	})
 }
 
@@ -43,17 +43,22 @@ func Changed(path string, parameters url.Values, namesAndValues ...any) string {
 	q := url.Values{}
 	maps.Copy(q, parameters)
 	for pair := range slices.Chunk(namesAndValues, 2) {
-		if name, value := fmt.Sprint(pair[0]), fmt.Sprint(pair[1]); value == "" {
+		switch name, value := fmt.Sprint(pair[0]), fmt.Sprint(pair[1]); {
+		case value == "":
 			q.Del(name)
-		} else {
+		case TakesName(name):
+			q.Set(name, names.Show(names.Parse(value))) // a form would drop the spaces around a name
+		default:
 			q.Set(name, value)
 		}
 	}
 	return (&url.URL{Path: "." + path, RawQuery: q.Encode()}).String()
 }
 
-// HexLink returns the address of the page that explains a byte of a file.
-func HexLink(file string, offset int64) string { return Link("/hex", "file", file, "offset", offset) }
+// TakesName reports whether the value of a parameter is a topic or a group.
+func TakesName(parameter string) bool {
+	return parameter == "topic" || parameter == "group" || parameter == "behind"
+}
 
 // Render executes a template and replaces invisible characters with Go escapes. html/template lets them through, and a
 // right-to-left override can disguise a name. Filtering the finished page covers every field.
@@ -114,8 +119,8 @@ func Count(n int64) string {
 	return text
 }
 
-// counted formats an integer of any size with its noun.
-func counted(number any, noun string) string {
+// Counted formats an integer of any size with its noun.
+func Counted(number any, noun string) string {
 	n := reflect.ValueOf(number).Int()
 	return Count(n) + " " + words.Plural(n, noun)
 }

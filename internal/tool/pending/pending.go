@@ -77,11 +77,24 @@ func (it *Item) Label() string {
 	return it.Kind
 }
 
+// Since returns when an item became due, or else when it was stored, in ms.
+func (it *Item) Since() int64 { return cmp.Or(it.Due, it.Record.StoreTimestamp) }
+
+// grace is how long a message may be due, or a transaction open, before it counts as stuck, in ms. A broker saves its progress sooner.
+const grace = 60_000
+
+// IsStuckAt reports whether an item needs an operator at a time in ms.
+func (it *Item) IsStuckAt(now int64) bool {
+	return it.Kind == Dead || it.Kind == GivenUp || it.Since() <= now-grace
+}
+
 // Query selects items. The zero value selects all.
 type Query struct {
 	// Filter sees the Topic and QueueID of the item, unless it names the topic that holds the record.
 	Filter        find.Filter
 	Groups, Kinds []string
+	// StuckAt, if not 0, selects the items for which [Item.IsStuckAt] that time is true.
+	StuckAt int64
 	// Range bounds the physical offsets of the items.
 	Range read.LogRange
 	// Archived, if not nil, continues an earlier list among archived retries and dead letters.
@@ -95,7 +108,7 @@ func (q *Query) wants(kinds ...string) bool {
 }
 
 func (q *Query) wantsGroup(group string) bool {
-	return len(q.Groups) == 0 || slices.Contains(q.Groups, group)
+	return len(q.Groups) == 0 || names.Among(q.Groups, group)
 }
 
 // List yields the unfinished messages in log order, archived ones first and those of light queues last. A message appears once for each group that
@@ -189,6 +202,9 @@ func (l *lister) emit(it Item, r *read.LogRecord) error {
 	}
 	it.Keys = slices.AppendSeq([]string{}, message.Keys(property(r, message.PropertyKeys)))
 	it.Tag, it.PhysicalOffset, it.Record = property(r, message.PropertyTags), r.PhysicalOffset, *r
+	if q.StuckAt != 0 && !it.IsStuckAt(q.StuckAt) {
+		return nil
+	}
 	if names.OfGroup(r.Topic) {
 		it.LastError = cmp.Or(it.LastError, pops.LastErrorOf(&r.Record))
 	}

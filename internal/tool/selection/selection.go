@@ -284,7 +284,7 @@ func (s *Selection) SkipWarnings() (list []string) {
 
 // ofTopic returns the filter for a stored topic name. It also matches the name as it was typed, which a damaged or foreign record may have.
 func ofTopic(topic string) find.Filter {
-	if typed := message.UnescapeName(topic); typed != "" && names.Parse(typed) == topic && typed != topic {
+	if typed := names.Typed(topic); typed != topic {
 		return find.Filter{OneOf: [][]find.Filter{{{Topic: topic}, {Topic: typed}}}}
 	}
 	return find.Filter{Topic: topic}

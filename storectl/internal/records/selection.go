@@ -27,6 +27,7 @@ type Selection struct {
 	Cursor       resume.Cursor
 	archived     find.ArchiveProgress // of the cursor
 	MessagesOnly bool                 // leaves out heads, trailers and an unfinished batch; passes all records of the catalog
+	SkipsOwn     bool                 // leaves out all records of the store's own bookkeeping
 	HasCatalog   bool                 // with MessagesOnly: the store has such records
 
 	saved   logCursor      // as it was loaded
@@ -43,6 +44,11 @@ func (s *Selection) AddTo(cmd *cobra.Command) {
 	s.Choice.AddTo(cmd)
 	f.Int64Var(&s.Limit, "limit", 0, "stop after this many records (0: no limit)")
 	f.StringVar((*string)(&s.Cursor), "cursor", "", "file that records the position in the log, so that the next call can resume")
+}
+
+// AddMessagesFlag adds --messages to a verb that prints records.
+func (s *Selection) AddMessagesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&s.SkipsOwn, "messages", false, "leave out the records of the store's own bookkeeping, as --format csv does")
 }
 
 // Prepare builds the filter from the flags and reads the cursor.
@@ -172,7 +178,7 @@ func (s *Selection) needed() find.Filter {
 func (s *Selection) selects(d *read.Dir, r *read.LogRecord) bool {
 	if p := s.printer; p != nil {
 		s.inner = nil
-		if ListsMessages(p.format) && names.Added(string(r.Topic)) {
+		if (s.SkipsOwn || ListsMessages(p.format)) && names.Added(string(r.Topic)) {
 			return false
 		}
 		if r.SysFlag.Has(message.FlagInnerBatch) && (p.Unpacks() || s.Filter.Where != nil) {

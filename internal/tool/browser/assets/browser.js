@@ -40,12 +40,73 @@ function offerLocalZone(choice) {
   };
 }
 
+// offerToContinue points the link of a stopped page to the rest of its search, with the rows so far.
+function offerToContinue(address) {
+  for (const row of all("[data-place]")) address.searchParams.append("found", row.dataset.place);
+  Object.assign(byId("resume"), { href: address, textContent: "Continue" });
+}
+
+// The live page asks for newer rows each second, and holds no connection in between.
+const live = { next: null, request: null, timer: 0 };
+
+function showLive(text, { cut = false, hint = "" } = {}) {
+  if (byId("doing").textContent !== text) byId("doing").textContent = text;
+  if (byId("amount").textContent !== hint) byId("amount").textContent = hint;
+  byId("busy").classList.toggle("cut", cut);
+}
+
+function follow() {
+  byId("busy").classList.add("following");
+  byId("stop").hidden = false;
+  Object.assign(byId("resume"), { hidden: true, textContent: "Continue" });
+  poll();
+}
+
+function poll() {
+  pause();
+  const request = (live.request = new XMLHttpRequest()); // unlike fetch, it parses the answer
+  request.open("GET", live.next);
+  request.responseType = "document";
+  request.timeout = 60_000;
+  request.onloadend = () => {
+    pause();
+    takeAnswer(request.status, request.response);
+    live.timer = setTimeout(poll, 1000);
+  };
+  live.timer = setTimeout(showLive, 5000, "The server does not answer. New messages are not shown yet.", { cut: true });
+  request.send();
+}
+
+function pause() {
+  clearTimeout(live.timer);
+  if (live.request) live.request.onloadend = null;
+  live.request?.abort();
+}
+
+function takeAnswer(status, answer) {
+  if (status === 403) {
+    const text = "Cut off: the server has a new address. Open the one that “storectl serve” has printed.";
+    return showLive(text, { cut: true, hint: `To go on from here, add this to it: ${live.next.slice("./".length)}` });
+  }
+  const newer = answer?.querySelector("#newer");
+  if (!newer) {
+    const reason = answer?.querySelector("[role=alert]")?.textContent ?? "the connection to the server has ended";
+    return showLive(`Cut off: ${reason}.`, { cut: true, hint: "This page keeps trying, and then goes on where it was." });
+  }
+  const notes = new Set(all("#live .note:not(:has(a))").map((note) => note.textContent));
+  for (const row of answer.querySelectorAll("#live > tbody")) {
+    if (!notes.has(row.textContent)) raise(row, byId("live"));
+  }
+  live.next = newer.getAttribute("href");
+  showLive("Following the log…");
+}
+
 function arrive(node, data) {
   if (raised.has(node)) return;
   if (node.matches("#live > tbody")) raise(node, byId("live"));
   if (node.id === "main") offerLocalZone(byId("zone"));
   if (data.address) history.replaceState(null, "", data.address);
-  if (data.resume) Object.assign(byId("resume"), { href: data.resume, textContent: "Continue" });
+  if (data.resume) offerToContinue(new URL(data.resume, location));
   if (data.total) {
     Object.assign(document.querySelector("progress"), { max: data.total, value: data.done });
     byId("amount").textContent = data.text;
@@ -58,6 +119,8 @@ function arrive(node, data) {
 function finish() {
   for (const part of all("[data-slot]")) byId(part.dataset.slot).append(part);
   if (byId("chart")) enableChart(byId("chart"));
+  live.next = byId("newer")?.getAttribute("href");
+  if (live.next) follow();
   const mark = document.querySelector("#mistake mark");
   if (mark) {
     const at = mark.previousSibling?.length ?? 0;
@@ -67,7 +130,7 @@ function finish() {
   }
 }
 
-const isRunning = () => !byId("done") && byId("resume")?.hidden;
+const isRunning = () => (live.next || !byId("done")) && byId("resume")?.hidden;
 
 function showIncomplete(reason) {
   byId("doing").textContent = reason + (byId("live") ? " New messages are not shown." : " This page is incomplete.");
@@ -78,13 +141,20 @@ function showIncomplete(reason) {
 // halt closes the connection, which ends the work on the server.
 function halt() {
   if (!isRunning()) return;
+  pause();
+  if (live.next) showLive("");
   showIncomplete("Stopped.");
   byId("resume").focus();
   window.stop();
 }
 
 document.addEventListener("readystatechange", () => {
-  if (isRunning()) showIncomplete("Interrupted.");
+  if (isRunning() && !byId("done")) showIncomplete("Interrupted.");
+});
+
+// Back may bring a page as it was left, with the inputs of the next search. Its results are those of its own inputs.
+addEventListener("pageshow", ({ persisted }) => {
+  if (persisted) for (const form of document.forms) form.reset();
 });
 
 function enableChart(chart) {
@@ -134,8 +204,14 @@ function enableChart(chart) {
   };
 }
 
-document.addEventListener("click", ({ target }) => {
+document.addEventListener("click", (event) => {
+  const { target } = event;
   if (target.id === "stop") halt();
+  if (target.id === "resume" && live.next) {
+    event.preventDefault();
+    follow();
+    byId("stop").focus();
+  }
   if (target.matches(".copy")) {
     const source = target.closest(".command")?.querySelector("code") ?? byId("body");
     navigator.clipboard.writeText(source.textContent).then(

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -18,7 +19,7 @@ import (
 func catVerb(a *cli.App) *cobra.Command {
 	var r stores.Asking
 	var s records.Selection
-	var body, format string
+	var body, format, behind string
 	var count bool
 	cmd := &cobra.Command{
 		Use:   "cat DIR|URL",
@@ -54,6 +55,12 @@ broker may be running on the store, standard error shows when the store was read
 					return err
 				}
 				defer p.Warn()
+				if cmd.Flags().Changed("behind") {
+					if _, err := s.Chosen.KeepBehind(cmd.Context(), d, behind, finding.Ignore); err != nil { // the walk reports damage
+						return err
+					}
+					s.Filter = s.Chosen.Filter
+				}
 				defer stores.PrintReadTime(a, d, time.Now())
 				if count {
 					return printCount(cmd.Context(), a, d, &s)
@@ -64,8 +71,11 @@ broker may be running on the store, standard error shows when the store was read
 	}
 	r.AddTo(cmd)
 	s.AddTo(cmd)
+	s.AddMessagesFlag(cmd)
+	cmd.Flags().StringVar(&behind, "behind", "", "only the messages in the lag of this consumer `group`, with its jobs and retries")
 	cmd.Flags().BoolVar(&count, "count", false, "print only the number of matches")
 	records.AddPrintFlags(cmd, &body, &format)
+	cmd.MarkFlagsMutuallyExclusive("behind", "cursor")
 	return cmd
 }
 

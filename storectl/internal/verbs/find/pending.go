@@ -42,6 +42,7 @@ type pendingFlags struct {
 	reading       stores.Reading
 	selection     records.Selection
 	groups, kinds flags.Several[string]
+	stuckAt       flags.Time
 }
 
 func (p *pendingFlags) addTo(cmd *cobra.Command, kinds []string) {
@@ -50,6 +51,7 @@ func (p *pendingFlags) addTo(cmd *cobra.Command, kinds []string) {
 	cmd.Flag("cursor").Hidden = true
 	flags.AddSeveral(cmd, &p.groups, "group", "only messages of this consumer group, or transactions of this producer group")
 	flags.AddSeveral(cmd, &p.kinds, "kind", "only this kind: "+strings.Join(kinds, ", "))
+	cmd.Flags().Var(&p.stuckAt, "stuck-at", "only dead letters, given-up transactions, and what is due or open for over a minute at this time")
 }
 
 func (p *pendingFlags) prepare(a *cli.App) error {
@@ -60,7 +62,7 @@ func (p *pendingFlags) prepare(a *cli.App) error {
 }
 
 func (p *pendingFlags) query() pending.Query {
-	return pending.Query{Filter: p.selection.Filter, Groups: p.groups, Kinds: p.kinds, Range: p.selection.Range}
+	return pending.Query{Filter: p.selection.Filter, Groups: p.groups, Kinds: p.kinds, StuckAt: int64(p.stuckAt), Range: p.selection.Range}
 }
 
 func pendingVerb(a *cli.App) *cobra.Command {

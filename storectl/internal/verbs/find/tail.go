@@ -43,6 +43,7 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 	}
 	r.AddTo(cmd)
 	s.AddTo(cmd)
+	s.AddMessagesFlag(cmd)
 	f := cmd.Flags()
 	f.BoolVarP(&follow, "follow", "f", false, "keep printing new records")
 	f.IntVarP(&last, "number", "n", 10, "number of matching records to start with")

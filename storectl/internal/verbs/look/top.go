@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -72,9 +73,9 @@ than 65536 keys, top keeps the largest, and says how many bytes their figures ma
 
 // keepGroups drops the lags of other groups, if any are named.
 func keepGroups(a *cli.App, s *stat.Result, groups []string) {
-	s.Lags = slices.DeleteFunc(s.Lags, func(l stat.GroupLag) bool { return len(groups) > 0 && !slices.Contains(groups, l.Group) })
+	s.Lags = slices.DeleteFunc(s.Lags, func(l stat.GroupLag) bool { return len(groups) > 0 && !names.Among(groups, l.Group) })
 	for _, group := range groups {
-		if !slices.ContainsFunc(s.Lags, func(l stat.GroupLag) bool { return l.Group == group }) {
+		if !slices.ContainsFunc(s.Lags, func(l stat.GroupLag) bool { return names.Same(l.Group, group) }) {
 			a.Remark(fmt.Sprintf("the group %q has no stored offset, or is deleted; without --group, all groups are listed", group))
 		}
 	}

@@ -3,7 +3,6 @@ package look
 import (
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -152,7 +152,7 @@ func (o *txOptions) print(a *cli.App, rows iter.Seq2[transactions.Transaction, e
 		cli.Left("TOPIC", 20), cli.Left("KEYS", 20), cli.Left("HISTORY", 0))
 	for tx := range readable(a, rows) {
 		isEndedRecord := o.Unfinished && tx.History == nil && tx.State != txstate.Prepared
-		if isEndedRecord || len(o.groups) > 0 && !slices.Contains(o.groups, tx.Group) {
+		if isEndedRecord || len(o.groups) > 0 && !names.Among(o.groups, tx.Group) {
 			continue
 		}
 		row := TxRow{
