@@ -50,7 +50,7 @@ func (v visitor) get(target string) string {
 
 func partsOfPage(page, pattern string) (parts []string) {
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(page, -1) {
-		parts = append(parts, html.UnescapeString(cmp.Or(m[1:]...)))
+		parts = append(parts, html.UnescapeString(m[1]))
 	}
 	return parts
 }
@@ -101,7 +101,7 @@ func (v visitor) compare(target string) int {
 // partsOfList is partsOfPage for a page and all that follow it.
 func (v visitor) partsOfList(page, pattern string) []string {
 	parts := partsOfPage(page, pattern)
-	if next := partsOfPage(page, `(?:rel="next" href="([^"]*)"|href="([^"]*)" rel="next")`); next != nil {
+	if next := partsOfPage(page, `rel="next" href="([^"]*)"`); next != nil {
 		return append(parts, v.partsOfList(v.get(next[0]), pattern)...)
 	}
 	return parts

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,7 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/test/planted"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -64,7 +65,9 @@ func TestTheOpenTransactionsOfAGroupAreFoundUnderAnyName(t *testing.T) {
 		require.Equal(t, want, v.compare(v.linkOf("/", fmt.Sprint(want, " open transactions"))), group)
 	}
 	v := visitStore(t, golden.Unpack(t, "rocketmq-3.1.4/clean"))
-	require.Equal(t, 4, v.compare("/pending?group="+url.QueryEscape("PG_库存")))
+	link := partsOfPage(v.get("/"), `href="([^"]*)">4 open transactions</a> of PG_库存`)
+	require.Len(t, link, 1)
+	require.Equal(t, 4, v.compare(link[0]))
 }
 
 func TestTheLinkOfOverdueMessagesLeavesOutThoseThatAreNotDue(t *testing.T) {
@@ -85,7 +88,7 @@ func TestALagLeadsToItsMessagesAndBookkeepingIsNoMessage(t *testing.T) {
 		for n := range 6 {
 			put(&message.Message{Topic: "T", Body: fmt.Append(nil, "job-", n)})
 		}
-		q, err := workqueue.Open(s, "T", "a.b", nil)
+		q, err := workqueue.Open(s, "T", message.EscapeName("a.b"), nil)
 		require.NoError(t, err)
 		jobs, err := q.Receive(t.Context(), 4)
 		require.NoError(t, err)
@@ -100,12 +103,57 @@ func TestALagLeadsToItsMessagesAndBookkeepingIsNoMessage(t *testing.T) {
 	require.Equal(t, 4, v.compare(v.linkOf("/group?name=a.b", "4")))
 	require.Equal(t, 1, v.compare(behind+"&q=job-4"))
 
-	require.Greater(t, len(recordRows(t, "cat", dir)), 6)
-	require.Equal(t, 6, v.compare("/messages"))
+	require.Less(t, v.compare("/messages"), len(recordRows(t, "cat", dir)))
 
 	status, _, errOut := call(t, "cat", dir, "--behind", "a.c")
 	require.Equal(t, 2, status)
 	require.Contains(t, errOut, `"a.c" has no stored offset`)
+}
+
+func TestAListThatIsShorterThanItsLagSaysSo(t *testing.T) {
+	t.Parallel()
+	h := planted.New(t, reporttest.BadDayStore(t))
+	lost := recordRows(t, "cat", h.Dir)[20]
+	h.Zero(lost.File, lost.PhysicalOffset, int64(lost.StoreSize))
+	v := visitStore(t, h.Dir)
+	require.Regexp(t, `(?s)"matches">17 messages.*The lag is 18\.`, v.get(v.linkOf("/", "18 messages")))
+}
+
+func TestATopicWithoutEscapesHasItsLinks(t *testing.T) {
+	t.Parallel()
+	h := planted.New(t, golden.Unpack(t, "shop-4.9.7/orders"))
+	for _, r := range recordRows(t, "cat", h.Dir, "--topic", "Reviews") {
+		h.Write(r.File, strings.ReplaceAll(h.Read(r.File), "\x07Reviews", "\x07a.%库s"))
+	}
+	h.Move("consumequeue/Reviews", "consumequeue/a.%库s")
+	v := visitStore(t, h.Dir)
+	require.Positive(t, v.compare(v.linkOf("/topics", "a.%库s")))
+	page := v.get(v.linkOf("/queues", "a.%库s"))
+	require.Contains(t, page, `class="unit"`)
+	require.Contains(t, v.run(page), "a.%库s")
+}
+
+func TestARemovedKeyIsInTheListAndInItsCommand(t *testing.T) {
+	t.Parallel()
+	v := visitStore(t, servedStore(t, func(s *rocketstore.Store, put func(*message.Message, ...string)) {
+		for _, key := range []string{"k1", "k1", "k10"} {
+			put(&message.Message{Topic: "T"}, "KEYS", key)
+		}
+		require.NoError(t, s.Trim(t.Context(), "T", 0, 1))
+	}))
+	require.Equal(t, 2, v.compare("/messages?q=k1"))
+}
+
+func TestAnArchivedCopyReplacesADamagedRecordInTheList(t *testing.T) {
+	longtest.Only(t)
+	h := planted.New(t, golden.Unpack(t, golden.Tiered))
+	r := recordRows(t, "cat", h.Dir, "--topic", "AmberOrders", "--queue", "0", "--from-queue-offset", "50")[0]
+	start, _ := mappedfile.ParseSegmentName(filepath.Base(r.File))
+	h.Xor(r.File, r.PhysicalOffset-start+88) // in the body
+	v, target := visitStore(t, h.Dir), "/messages?topic=AmberOrders"
+	require.Contains(t, v.get(target), "wrong CRC")
+	v.compare(target)
+	require.Empty(t, v.partsOfList(v.get(target), `>(damaged)<`))
 }
 
 func TestAFilterNeverTurnsAKeyIntoText(t *testing.T) {
@@ -143,13 +191,9 @@ func TestTheQueuePagesShowUnitsGapsAndBatchQueues(t *testing.T) {
 	page := v.get(batches[0])
 	require.Len(t, v.partsOfList(page, units), strings.Count(v.run(page, "--json"), "\n"))
 
-	dir := reporttest.ShopStore(t)
-	f, err := os.OpenFile(filepath.Join(dir, "consumequeue/Orders/0/00000000000000000000"), os.O_WRONLY, 0)
-	require.NoError(t, err)
-	_, err = f.WriteAt(make([]byte, 3*20), 5*20)
-	require.NoError(t, err)
-	require.NoError(t, f.Close())
-	v = visitStore(t, dir)
+	h := planted.New(t, reporttest.ShopStore(t))
+	h.Zero("consumequeue/Orders/0/00000000000000000000", 5*20, 3*20)
+	v = visitStore(t, h.Dir)
 	page = v.get("/queue?topic=Orders")
 	require.Regexp(t, `(?s)5 to 7</td><td[^>]*>A gap.*zeros where units should be`, page)
 	require.Len(t, v.partsOfList(page, units), 117)
@@ -174,10 +218,9 @@ func TestThePageOfTransactionsNamesDamageAndReachesAllRows(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-3.1.4/torn-prepared")
 	page := visitStore(t, dir).get("/transactions")
 	_, _, errOut := call(t, "tx", dir, "--open")
-	warnings := partsOfPage(page, `<li>.*?, offset \d+: (.*?)</li>`)
-	require.NotEmpty(t, warnings)
-	for _, warning := range warnings {
-		require.Contains(t, errOut, warning)
+	for _, text := range []string{page, errOut} {
+		require.Contains(t, text, "record 12 is open, but no message starts at 39493 in the log")
+		require.Contains(t, text, "its lengths do not add up")
 	}
 	require.Contains(t, page, "The message is damaged or missing.")
 

@@ -113,7 +113,7 @@ func (c *crawler) crawl(from *url.URL, page string) {
 // compareCount compares the number on a link with the rows behind it, and with the number on that page.
 func (c *crawler) compareCount(from *url.URL, l link, page string) {
 	rows := len(c.partsOfList(page, rowsOfList[l.to.Path]))
-	for _, shown := range partsOfPage(page, `id="matches">([\d,]+)|aria-current="true">\S+ <strong>([\d,]+)`) {
+	for _, shown := range append(partsOfPage(page, `id="matches">([\d,]+)`), partsOfPage(page, `aria-current="true">\S+ <strong>([\d,]+)`)...) {
 		require.Equal(c, numberOfPage(shown), rows, l.to.String())
 	}
 	require.Equal(c, l.count, rows, "%s links to %s", from, l.to)

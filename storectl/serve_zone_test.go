@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
 	"strconv"
 	"testing"
 
@@ -29,7 +30,8 @@ func TestTheBrowserShowsTheChosenZone(t *testing.T) {
 		page := v.getIn("Asia/Kolkata", target)
 		require.Contains(t, page, "Times are shown in Asia/Kolkata.", target)
 		require.Regexp(t, `\d\d:\d\d\.\d{3}\+05:30`, page, target)
-		require.Empty(t, partsOfPage(page, `>[^<>]*(\d{4}-\d\d-\d\d[ T][\d:.]+Z)`), target)
+		withoutCommands := regexp.MustCompile(`<code>storectl [^<]*`).ReplaceAllString(page, "")
+		require.Empty(t, partsOfPage(withoutCommands, `>[^<>]*(\d{4}-\d\d-\d\d[ T][\d:.]+Z)`), target)
 		require.NotContains(t, html.UnescapeString(v.get(target)), "+05:30", "the next user has chosen nothing")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/input"
@@ -67,6 +68,7 @@ func (t tab) await(condition string) {
 	for holds := false; !holds; {
 		require.NoError(t, t.ctx.Err(), condition)
 		holds, _ = chromedp.Run(t.ctx, chromedp.Evaluate[bool]("Boolean("+condition+")")) // it fails between two pages
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 

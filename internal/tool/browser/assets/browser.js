@@ -59,17 +59,17 @@ function follow() {
   byId("busy").classList.add("following");
   byId("stop").hidden = false;
   Object.assign(byId("resume"), { hidden: true, textContent: "Continue" });
+  showLive("Looking for new messages…");
   poll();
 }
 
 function poll() {
-  pause();
   const request = (live.request = new XMLHttpRequest()); // unlike fetch, it parses the answer
   request.open("GET", live.next);
   request.responseType = "document";
   request.timeout = 60_000;
   request.onloadend = () => {
-    pause();
+    clearTimeout(live.timer);
     takeAnswer(request.status, request.response);
     live.timer = setTimeout(poll, 1000);
   };
