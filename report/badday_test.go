@@ -22,7 +22,7 @@ func TestTheFirstPageAnswersThreeQuestions(t *testing.T) {
 	for _, page := range []string{shown(t, reporttest.Server(t, dir), "/"), reporttest.Page(t, dir)} {
 		top, _, _ := strings.Cut(words(page), "Written by")
 		require.Regexp(t, `Is the store sound\? Healthy\..* Who is behind\? 1 group\. billing by 18 messages .*`+
-			`What is stuck\? 3 messages\. 2 dead letters of billing .* 1 open transaction of shop`, top)
+			`What is stuck\? 3 messages \. 2 dead letters of billing .* 1 open transaction of shop`, top)
 		require.NotRegexp(t, `\b1 [a-z]+s\b`, words(page))
 	}
 	require.Contains(t, reporttest.Page(t, golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc")), " in what could be read.")

@@ -166,10 +166,10 @@ func (s *run[T]) announce() {
 func (s *run[T]) read(ctx context.Context, in read.LogRange) {
 	last, n := make([]Place, s.Rows-s.out.Rows), 0 // a ring
 	s.walk(ctx, s.inLog(ctx, s.dir, in, s.report), func(at Place, m *read.LogRecord) bool {
-		if !s.isAhead(at) {
+		if !s.isAhead(at) || m.Damaged != "" && s.isReplaced(ctx, m) {
 			return true
 		}
-		if s.matches(m) && !s.isReplaced(ctx, m) {
+		if s.matches(m) {
 			s.count(m)
 			switch {
 			case s.out.Rows == s.Rows:

@@ -33,11 +33,8 @@ func (s *run[T]) readArchives(ctx context.Context) {
 	}
 }
 
-// isReplaced reports whether a record is damaged, and an archive has a copy that is listed instead.
+// isReplaced reports whether an archive has a copy of a damaged record, which is then listed instead.
 func (s *run[T]) isReplaced(ctx context.Context, m *read.LogRecord) bool {
-	if m.Damaged == "" {
-		return false
-	}
 	alone := func(yield func(read.LogRecord, error) bool) { yield(*m, nil) }
 	o := find.ArchiveOptions{Filter: s.Filter, Range: read.LogRange{From: m.PhysicalOffset, To: m.PhysicalOffset + 1}}
 	for r, err := range find.WithArchived(ctx, s.dir, alone, o, finding.Ignore) {

@@ -79,9 +79,9 @@ var commonFlags = map[string]string{
 // ownFlags lists the rarer flags that concern the verb's own work. They follow the common ones.
 var ownFlags = map[string]string{
 	"check":   "cursor",
-	"cat":     "cursor",
+	"cat":     "behind messages cursor",
 	"get":     "scan",
-	"tail":    "cursor",
+	"tail":    "messages cursor",
 	"why":     "now scan",
 	"backup":  "new-history backup-interval backup-keep",
 	"carve":   "max-record",
@@ -101,7 +101,7 @@ var ownFlags = map[string]string{
 
 // sharedFlags lists the groups of the flags that mean the same in all verbs, in the order of the help.
 var sharedFlags = []struct{ title, names string }{
-	{"Select messages", "topic queue key keys-from id tag property text where selector transaction since until " +
+	{"Select messages", "topic queue key keys-from id tag property text where selector transaction since until stuck-at " +
 		"from to from-queue-offset to-queue-offset limit"},
 	{"Show and decode messages", "body format column charset proto proto-type"},
 	{"Listen", "bind port broker-port advertise grpc tls-config"},
