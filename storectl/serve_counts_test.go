@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -203,7 +204,7 @@ func TestTheListsOfQueuesAndFilesReachAllRows(t *testing.T) {
 	longtest.Only(t)
 	dir := reporttest.ShopStore(t)
 	for id := range 1001 {
-		folder := filepath.Join(dir, "consumequeue/Many", fmt.Sprint(id))
+		folder := filepath.Join(dir, "consumequeue/Many", strconv.Itoa(id))
 		require.NoError(t, os.MkdirAll(folder, 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(folder, "00000000000000000000"), nil, 0o600))
 	}

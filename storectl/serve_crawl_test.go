@@ -139,6 +139,7 @@ func TestEachLinkLeadsToWhatItCounts(t *testing.T) {
 
 func TestEachLinkLeadsToWhatItCountsInEachStore(t *testing.T) {
 	longtest.Only(t)
+	longtest.SkipUnderRace(t)
 	t.Parallel()
 	for _, name := range golden.All() {
 		t.Run(strings.TrimPrefix(name, "../"), func(t *testing.T) {

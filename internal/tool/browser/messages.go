@@ -123,7 +123,10 @@ func (s *Server) countWaiting(ctx context.Context, f *form) (list []named) {
 	kinds := []string{pending.Timer, pending.Delay, pending.Transaction}
 	nouns := []string{"timer", "delayed message", "uncommitted message"}
 	counts := map[string]int64{}
-	for it := range s.listPending(ctx, f, kinds, finding.Ignore) { // the search has reported damage and errors
+	for it, err := range s.listPending(ctx, f, kinds, finding.Ignore) {
+		if err != nil { // the search has reported it, and the page behind a link ends there too
+			break
+		}
 		counts[it.Kind]++
 	}
 	for i, kind := range kinds {
