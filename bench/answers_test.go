@@ -4,7 +4,6 @@ package bench_test
 
 import (
 	"flag"
-	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,37 +11,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/rocketstore/rocketstore/internal/bench"
 )
 
-func BenchmarkAppend(b *testing.B) { warn(group(b, "append")) }
-func BenchmarkSync(b *testing.B)   { warn(group(b, "sync")) }
-func BenchmarkRead(b *testing.B)   { group(b, "read") }
-
-func BenchmarkRecovery(b *testing.B) {
-	if wideOrNamed() || flagGiven("bench.recover") {
-		recoverLongLog(b)
-	} else {
-		group(b, "recovery")
-	}
-}
-
-func BenchmarkDevice(b *testing.B) { warn(group(b, "device")) }
-
-// BenchmarkStore runs only the cases of -bench.workload, unless it is named.
-func BenchmarkStore(b *testing.B) {
-	if *traffic == "" {
-		onlyWideOrNamed(b)
-	}
-	warn(group(b, "store"))
-}
-
-func warn(results []bench.Result) {
-	for _, text := range bench.DeviceWarnings(results, measuredHost()) {
-		fmt.Println("Warning:", text)
-	}
-}
+func BenchmarkStore(b *testing.B)    { group(b, "store") }
+func BenchmarkAppend(b *testing.B)   { group(b, "append") }
+func BenchmarkSync(b *testing.B)     { group(b, "sync") }
+func BenchmarkRead(b *testing.B)     { group(b, "read") }
+func BenchmarkRecovery(b *testing.B) { group(b, "recovery") }
+func BenchmarkDevice(b *testing.B)   { group(b, "device") }
 
 func flagGiven(name string) (given bool) {
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
@@ -52,7 +28,7 @@ func flagGiven(name string) (given bool) {
 var (
 	firstCase = sync.OnceValue(time.Now)
 	// groupEnds holds the second after the first case at which each group has to end under "-bench .".
-	groupEnds = map[string]int{"append": 5, "sync": 8, "read": 12, "recovery": 16, "device": 21, "store": 24}
+	groupEnds = map[string]int{"store": 6, "append": 8, "sync": 10, "read": 13, "recovery": 17, "device": 22}
 )
 
 // groupPlan divides wall time among the cases of a group. The zero value leaves the timing to package testing.
@@ -61,7 +37,7 @@ type groupPlan struct {
 	repeats int // of each case, by -count and -cpu
 }
 
-func byWallTime() bool { return !wideOrNamed() && !flagGiven("test.benchtime") }
+func byWallTime() bool { return !named() && !flagGiven("test.benchtime") && !options.Compares() }
 
 func planGroup(b *testing.B, name string) groupPlan {
 	if !byWallTime() {

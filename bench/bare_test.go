@@ -20,7 +20,7 @@ import (
 // It shows which rates and stalls of BenchmarkStore are the machine's. synced-MB/s includes the last sync; no store can
 // keep up a higher rate for long.
 func BenchmarkBare(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, buffer := range []int{1, 32 << 10} {
 		for _, body := range []int{128, 1 << 10, 4 << 10} {
 			for _, writers := range []int{1, 4} {
@@ -39,7 +39,8 @@ func appendBare(b *testing.B, buffer, body, writers int) {
 	var mu sync.Mutex
 	w, record := bufio.NewWriterSize(f, buffer), (&bench.Workload{Body: body + overhead}).BodyOf()
 	began, stop := time.Now(), syncEvery(f, 500*time.Millisecond)
-	drive(b, &bench.Case{Ops: 1, Bytes: int64(len(record)), Writers: writers}, &bench.Run{
+	drive(b, &bench.Run{
+		Bytes: int64(len(record)), Writers: writers,
 		Step: func(int) error {
 			mu.Lock()
 			defer mu.Unlock()
@@ -56,7 +57,7 @@ func appendBare(b *testing.B, buffer, body, writers int) {
 // file, and nothing is synced. No store that keeps its log cached takes more MB/s. Use -benchtime 1000x to stay below the
 // amount at which the kernel makes writers wait for the disk.
 func BenchmarkPageCache(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	dir, piece := newDir(b), make([]byte, 2<<20)
 	b.SetBytes(int64(len(piece)))
 	b.RunParallel(func(pb *testing.PB) {
@@ -74,7 +75,7 @@ func BenchmarkPageCache(b *testing.B) {
 // 1 MiB each millisecond to a file that is synced every 500 ms. The stalls are the machine's: some hosts stop a whole
 // virtual machine when its processors and its disk together have used up their share.
 func BenchmarkPauses(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	f, err := os.Create(filepath.Join(newDir(b), "log"))
 	require.NoError(b, err)
 	var finished atomic.Bool
@@ -89,7 +90,7 @@ func BenchmarkPauses(b *testing.B) {
 		}
 		written <- err
 	}()
-	drive(b, &bench.Case{Ops: 1, Writers: 1}, &bench.Run{
+	drive(b, &bench.Run{
 		Step: func(int) error { return nil },
 		Close: func() error {
 			finished.Store(true)

@@ -15,7 +15,7 @@ import (
 
 // BenchmarkBatch stores 64 messages for four queues as a batch and as single puts, in turns. batch/puts is the ratio of the times.
 func BenchmarkBatch(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, size := range []int{128, 1024} {
 		for _, extras := range []bool{false, true} {
 			b.Run(fmt.Sprintf("body=%d/offset+id=%v", size, extras), func(b *testing.B) { compareBatch(b, size, extras) })

@@ -1,11 +1,7 @@
 package bench_test
 
 import (
-	"errors"
-	"flag"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,56 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/bench"
 	"github.com/rocketstore/rocketstore/internal/bench/histogram"
-	"github.com/rocketstore/rocketstore/internal/test/golden"
-	"github.com/rocketstore/rocketstore/internal/test/longtest"
-	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
-
-// The names of cases are of keys and values, and none comes twice.
-func TestCasesHaveNames(t *testing.T) {
-	for _, wide := range []bool{false, true} {
-		seen := make(map[string]bool)
-		for _, c := range bench.Cases(&bench.Options{Wide: wide, Workload: workload.Default()}) {
-			require.False(t, seen[c.Name], c.Name)
-			seen[c.Name] = true
-			for _, part := range strings.Split(c.Name, "/")[1:] {
-				require.Contains(t, part, "=")
-			}
-		}
-		require.Greater(t, len(seen), 60)
-	}
-}
-
-// Each case of the matrix runs.
-func TestCasesRun(t *testing.T) {
-	longtest.Only(t)
-	var groups []string
-	// Tests run before the benchmarks, and must not use up their time.
-	all := flag.Lookup("test.bench").Value.String() == ""
-	for _, c := range bench.Cases(&bench.Options{Quick: !all, SegmentSize: 1 << 20, Pages: []int{1, 3}}) {
-		groups = append(groups, c.Group())
-		dir := golden.TempDir(t)
-		run, err := c.Open(t.Context(), dir)
-		if errors.Is(err, errors.ErrUnsupported) {
-			require.ErrorContains(t, err, "O_DIRECT")
-			continue
-		}
-		require.NoError(t, err, c.Name)
-		res, err := c.Drive(run, func(begun int64) bool { return begun < 3 })
-		require.NoError(t, err, c.Name)
-		require.NoError(t, run.Close(), c.Name)
-		require.Equal(t, 3*c.Ops, res.Ops, c.Name)
-		require.Positive(t, res.Rate, c.Name)
-		require.Zero(t, res.P50, "%s: a median of three steps", c.Name)
-		require.Equal(t, run.Syncs != nil, res.SyncsCounted, c.Name)
-		require.NoError(t, os.RemoveAll(dir))
-	}
-	want := []string{"append", "sync", "read", "recovery", "device", "store"}
-	if all {
-		want = append(want, "roll", "codec", "queue", "index", "tx")
-	}
-	require.Equal(t, want, slices.Compact(groups))
-}
 
 // A percentile is the one of the sorted times, to 3 %.
 func TestTimesKnowTheirPercentiles(t *testing.T) {
@@ -87,6 +34,7 @@ func TestTimesKnowTheirPercentiles(t *testing.T) {
 			require.LessOrEqual(t, got, want)
 			require.GreaterOrEqual(t, float64(got), float64(want)*0.96)
 		}
+		require.EqualValues(t, all[len(all)-1], whole.Max())
 	})
 	var none histogram.Times
 	require.Zero(t, none.At(0.5))

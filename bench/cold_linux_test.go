@@ -22,7 +22,7 @@ var coldMessages = flag.Int("bench.cold", 1_800_000, "messages of 1 KiB in the l
 // BenchmarkCatchUp reads one queue of many from start to end, beside a bare program. The store is on the disk (cold), in
 // the page cache (cached), or has also been read before (warm).
 func BenchmarkCatchUp(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	l := catchUp{dir: newDir(b), places: map[int][]commitlog.Place{}}
 	require.GreaterOrEqual(b, *coldMessages, 1000, "-bench.cold")
 	s := l.open(b)

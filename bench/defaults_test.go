@@ -82,7 +82,7 @@ func durableCalls(b *testing.B) map[string]durableCall {
 // BenchmarkDefaults times features under the default options, also on a disk whose syncs take 5 ms longer. Each turn then appends
 // the bodies of all callers to a bare file, with one write and one sync. of-disk is the share of that rate which the store reaches.
 func BenchmarkDefaults(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	calls := durableCalls(b)
 	for _, name := range slices.Sorted(maps.Keys(calls)) {
 		for _, delay := range []time.Duration{0, 5 * time.Millisecond} {

@@ -14,7 +14,7 @@ import (
 // BenchmarkDiskTaken reports the disk that an open store with default sizes takes for keyed messages of 1 KiB.
 // Run it with -benchtime 1x.
 func BenchmarkDiskTaken(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, messages := range []int64{1, 1000, 100_000} {
 		b.Run(fmt.Sprint("messages=", messages), func(b *testing.B) {
 			for b.Loop() {

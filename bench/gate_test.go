@@ -11,16 +11,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// onlyWideOrNamed skips a benchmark unless -bench.wide is set or the -bench pattern names it.
-func onlyWideOrNamed(b *testing.B) {
+// onlyNamed skips a benchmark unless the -bench pattern names it.
+func onlyNamed(b *testing.B) {
 	b.Helper()
-	if !wideOrNamed() {
+	if !named() {
 		b.SkipNow()
 	}
 }
 
-func wideOrNamed() bool {
-	return *wide || selects(flag.Lookup("test.bench").Value.String())
+func named() bool {
+	return selects(flag.Lookup("test.bench").Value.String())
 }
 
 // selects reports whether a -bench pattern chooses among the benchmarks. "." and "Benchmark" do not.
@@ -49,7 +49,7 @@ func TestPatternsThatNameBenchmarks(t *testing.T) {
 func TestOnlyTheFirstQuestionsRunUnasked(t *testing.T) {
 	files, err := filepath.Glob("*_test.go")
 	require.NoError(t, err)
-	start := regexp.MustCompile(`(?m)^func Benchmark(\w*)\(.*?\) +\{\s*(onlyWideOrNamed\()?`)
+	start := regexp.MustCompile(`(?m)^func Benchmark(\w*)\(.*?\) +\{\s*(onlyNamed\()?`)
 	var ungated []string
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -60,5 +60,5 @@ func TestOnlyTheFirstQuestionsRunUnasked(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, []string{"Append", "Sync", "Read", "Recovery", "Device", "Store"}, ungated, "begin a new benchmark with onlyWideOrNamed(b)")
+	require.Equal(t, []string{"Store", "Append", "Sync", "Read", "Recovery", "Device"}, ungated, "begin a new benchmark with onlyNamed(b)")
 }

@@ -55,7 +55,7 @@ var kinds = []kind{
 // BenchmarkGrowth creates a number of things one by one, and then ten times as many. Each run includes a restart of the store.
 // It reports the cost of the larger run, and how many times the cost of the smaller one that is. More than 10 is a fault.
 func BenchmarkGrowth(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, k := range kinds {
 		b.Run(k.name, func(b *testing.B) {
 			var few, many cost

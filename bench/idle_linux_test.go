@@ -11,7 +11,7 @@ var idleFor = flag.Duration("bench.idle", 100*time.Millisecond, "how long Benchm
 
 // BenchmarkIdle reports the share of a core that a store or a broker takes without traffic: empty, and with many things of a kind.
 func BenchmarkIdle(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, k := range append([]kind{{name: "store"}, {name: "broker", brokered: true}}, kinds...) {
 		b.Run(k.name, func(b *testing.B) {
 			p := k.populate(b, *things)

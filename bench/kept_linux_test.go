@@ -56,7 +56,7 @@ func heapInUse() float64 {
 
 // BenchmarkKeptOpen opens a store with a long kept run, and reads the first message of that.
 func BenchmarkKeptOpen(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, millions := range []int{1, 10} {
 		b.Run(fmt.Sprint(millions, "M"), func(b *testing.B) {
 			dir := newDir(b)
@@ -87,7 +87,7 @@ func BenchmarkKeptOpen(b *testing.B) {
 
 // BenchmarkKeptRead reads one queue from the disk, first from the log and then from kept files.
 func BenchmarkKeptRead(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	const messages = 200_000
 	dir := newDir(b)
 	s := openKept(b, dir, keptOptions())
@@ -118,7 +118,7 @@ func BenchmarkKeptRead(b *testing.B) {
 
 // BenchmarkKeptPass times one writer's puts that wait for the disk during a pass, and then for as long again.
 func BenchmarkKeptPass(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	var alone, during []time.Duration
 	for b.Loop() {
 		dir := newDir(b)

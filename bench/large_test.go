@@ -16,7 +16,7 @@ var (
 
 // BenchmarkGenerate writes a store as RocketMQ leaves it after a clean stop. Use -bench.keep to keep it.
 func BenchmarkGenerate(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	forQueueCounts(b, func(b *testing.B, queues int) {
 		for b.Loop() {
 			generate(b, queues)
@@ -26,7 +26,7 @@ func BenchmarkGenerate(b *testing.B) {
 
 // BenchmarkOpenLarge opens a generated store with a long log after each kind of stop.
 func BenchmarkOpenLarge(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	forQueueCounts(b, func(b *testing.B, queues int) {
 		s := &largeStore{b: b, dir: generate(b, queues), queues: queues, totals: map[string]float64{}}
 		require.NoError(b, s.syncAll())

@@ -25,9 +25,9 @@ var growTo = flag.Int64("bench.grow", 50<<20, "bytes of log that BenchmarkMemory
 // BenchmarkMemory fills a store with messages of 1 KiB. It reports the private and the mapped memory of the process
 // after a fiftieth of them and at the end. Run it alone, with -benchtime 1x.
 func BenchmarkMemory(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for b.Loop() {
-		s, err := rocketstore.Open(newDir(b), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: *segment})
+		s, err := rocketstore.Open(newDir(b), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: segmentSize()})
 		require.NoError(b, err)
 		w, n := bench.Workload{Body: 1 << 10}, int64(0)
 		grow := func(stage string, size int64) {
@@ -62,7 +62,7 @@ var waitingTimers = flag.Int("bench.timers", 50_000, "timers that BenchmarkWaiti
 // BenchmarkWaitingTimers puts timers that are spread over a year. It reports the highest private memory meanwhile, the time of
 // Close, and the time from Open until the store has loaded them all. Run it alone, with -benchtime 1x.
 func BenchmarkWaitingTimers(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for b.Loop() {
 		dir, start, most := newDir(b), time.Now().Add(time.Hour), 0.0
 		s := openForTimers(b, dir, nil)
@@ -94,7 +94,7 @@ var waitingJobs = flag.Int("bench.jobs", 20_000, "jobs that wait in BenchmarkWai
 // BenchmarkWaitingJobs closes and opens a store whose jobs wait. Opening ends when a new job is received. Each step reports its
 // processor time, and the most private memory meanwhile. Run it alone, with -benchtime 1x.
 func BenchmarkWaitingJobs(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, kind := range []string{"retry", "key", "timed"} {
 		b.Run(kind, func(b *testing.B) {
 			for b.Loop() {
@@ -121,7 +121,7 @@ type waitingRoom struct {
 
 func (w *waitingRoom) open() {
 	var err error
-	w.store, err = rocketstore.Open(w.dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: *segment})
+	w.store, err = rocketstore.Open(w.dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: segmentSize()})
 	require.NoError(w.b, err)
 	w.queue, err = workqueue.Open(w.store, "Bench", "workers", &workqueue.Options{OrderByKey: w.kind == "key"})
 	require.NoError(w.b, err)

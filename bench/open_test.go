@@ -15,7 +15,7 @@ import (
 // BenchmarkCleanOpen opens and closes a store of 100 sparse segments of 1 GiB with 1000 queues after a clean stop: the time
 // must not grow with the log.
 func BenchmarkCleanOpen(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, segments := range []int{1, 100} {
 		b.Run(fmt.Sprintf("segments=%d/queues=1000", segments), func(b *testing.B) {
 			dir := newDir(b)

@@ -13,7 +13,7 @@ import (
 )
 
 func openWithSmallQueues(b *testing.B, policy rocketstore.SyncPolicy) *rocketstore.Store {
-	s, err := rocketstore.Open(newDir(b), &rocketstore.Options{SegmentSize: *segment, QueueSegmentSize: 200_000, Sync: policy})
+	s, err := rocketstore.Open(newDir(b), &rocketstore.Options{SegmentSize: segmentSize(), QueueSegmentSize: 200_000, Sync: policy})
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = s.Close(context.Background()) })
 	b.ReportAllocs()
@@ -22,7 +22,7 @@ func openWithSmallQueues(b *testing.B, policy rocketstore.SyncPolicy) *rocketsto
 
 // BenchmarkWaitDurable puts a window of messages without waiting, and then waits for each. One op is one message.
 func BenchmarkWaitDurable(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for policy, name := range []string{rocketstore.SyncGroup: "group", rocketstore.SyncInterval: "interval"} {
 		for _, window := range []int{1, 256} {
 			b.Run(fmt.Sprintf("sync=%v/window=%d", name, window), func(b *testing.B) {
@@ -48,7 +48,7 @@ func BenchmarkWaitDurable(b *testing.B) {
 
 // BenchmarkPoll has 32 messages in each queue. One op is one call, which finds all of them, or waits for one new message.
 func BenchmarkPoll(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, queues := range []int{1, 100, 2000} {
 		s, m := openWithSmallQueues(b, rocketstore.SyncInterval), &message.Message{Topic: "Bench", Body: make([]byte, 128)}
 		requests := make([]rocketstore.GetRequest, queues)
@@ -85,7 +85,7 @@ func BenchmarkPoll(b *testing.B) {
 
 // BenchmarkPollCursors reads and commits one message in each round.
 func BenchmarkPollCursors(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, queues := range []int{1, 100} {
 		b.Run(fmt.Sprintf("queues=%d", queues), func(b *testing.B) {
 			s, m := openWithSmallQueues(b, rocketstore.SyncInterval), &message.Message{Topic: "Bench", Body: make([]byte, 128)}

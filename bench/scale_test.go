@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,14 +23,11 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-var (
-	queueCounts = flag.String("bench.queues", "800", "numbers of queues in generated stores, separated by commas")
-	keepIn      = flag.String("bench.keep", "", "directory that keeps the generated stores; default: remove them")
-)
+var keepIn = flag.String("bench.keep", "", "directory that keeps the generated stores; default: remove them")
 
 // BenchmarkScale generates a store with many queues and reports the time of each phase of its life.
 func BenchmarkScale(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	forQueueCounts(b, func(b *testing.B, queues int) {
 		s := &largeStore{b: b, queues: queues, totals: map[string]float64{}}
 		for b.Loop() {
@@ -43,14 +39,15 @@ func BenchmarkScale(b *testing.B) {
 	})
 }
 
-// forQueueCounts runs a sub-benchmark for each number in -bench.queues.
+// forQueueCounts runs a sub-benchmark for each number in -bench.queues, or for 800.
 func forQueueCounts(b *testing.B, run func(b *testing.B, queues int)) {
 	b.Helper()
-	for count := range strings.SplitSeq(*queueCounts, ",") {
-		queues, err := strconv.Atoi(count)
-		require.NoError(b, err, "-bench.queues")
-		require.Positive(b, queues, "-bench.queues")
-		b.Run(fmt.Sprintf("queues=%d", queues), func(b *testing.B) { run(b, queues) })
+	counts := options.Values.Numbers("queues")
+	if counts == nil {
+		counts = []int64{800}
+	}
+	for _, queues := range counts {
+		b.Run(fmt.Sprintf("queues=%d", queues), func(b *testing.B) { run(b, int(queues)) })
 	}
 }
 

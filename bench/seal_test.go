@@ -15,7 +15,7 @@ import (
 // BenchmarkSeal reports the rates with seals as shares of those without, for bodies of 128 bytes and puts that do not wait for the disk.
 // The two take turns, and each share is the median of the rounds.
 func BenchmarkSeal(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	var puts, gets, copies []float64
 	for b.Loop() {
 		with, without := timeSmallMessages(b, false), timeSmallMessages(b, true)
@@ -32,7 +32,7 @@ type smallTimes struct{ put, get, copied float64 }
 
 func timeSmallMessages(b *testing.B, noSeal bool) (times smallTimes) {
 	const messages = 500_000
-	s, err := rocketstore.Open(newDir(b), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: *segment, NoSeal: noSeal})
+	s, err := rocketstore.Open(newDir(b), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: segmentSize(), NoSeal: noSeal})
 	require.NoError(b, err)
 	defer func() { require.NoError(b, s.Abandon()) }()
 	ctx, m := context.Background(), (&bench.Workload{Body: 128}).Message(0)

@@ -16,7 +16,7 @@ import (
 )
 
 func openForTimers(b *testing.B, dir string, now func() int64) *rocketstore.Store {
-	s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: *segment, Now: now})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: segmentSize(), Now: now})
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = s.Close(context.Background()) })
 	return s
@@ -24,7 +24,7 @@ func openForTimers(b *testing.B, dir string, now func() int64) *rocketstore.Stor
 
 // BenchmarkTimer puts timed messages of 128 bytes, and then lets all of them be due at once. ns/op covers both parts.
 func BenchmarkTimer(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	var ahead atomic.Int64
 	s := openForTimers(b, newDir(b), func() int64 { return time.Now().UnixMilli() + ahead.Load() })
 	m := &message.Message{Topic: "Bench", Body: make([]byte, 128)}
@@ -51,7 +51,7 @@ func BenchmarkTimer(b *testing.B) {
 
 // BenchmarkTimerLateness reports how long after their times a reader gets timers that are 7 ms apart.
 func BenchmarkTimerLateness(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	s, start := openForTimers(b, newDir(b), nil), time.Now().Add(100*time.Millisecond)
 	for i := range b.N {
 		m := &message.Message{Topic: "Bench"}

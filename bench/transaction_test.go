@@ -59,7 +59,7 @@ func prepareAndCommit(ctx context.Context, s *rocketstore.Store, m *message.Mess
 
 // BenchmarkPrepare puts prepared messages, which stay open: 0 allocations on the state table.
 func BenchmarkPrepare(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, line := range []string{"3.1", "4.9"} {
 		b.Run("line="+line, func(b *testing.B) {
 			s := openTransactional(b, line, rocketstore.Checks{})
@@ -78,7 +78,7 @@ func BenchmarkPrepare(b *testing.B) {
 // BenchmarkTransaction prepares and commits through the store: a transaction is two messages of 1 KiB, and in a half topic
 // an op message.
 func BenchmarkTransaction(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, line := range []string{"3.1", "4.9"} {
 		for _, writers := range []int{1, 4} {
 			b.Run(fmt.Sprintf("line=%s/body=1024/writers=%d", line, writers), func(b *testing.B) {
@@ -134,7 +134,7 @@ func (t *roundTimer) Check(context.Context, rocketstore.CheckRequest) error {
 // BenchmarkCheckRound has 1 000 open transactions among finished ones checked, through the store: a round must not cost
 // more where more are finished. A half topic stores each message again.
 func BenchmarkCheckRound(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	const open = 1000
 	for _, line := range []string{"3.1", "4.9"} {
 		for _, finished := range []int64{0, *txFinished} {
@@ -222,7 +222,7 @@ func fatal(b *testing.B, err error) {
 // BenchmarkRebuildStates makes the state table again from the redo log and the messages (10 000 000 units in less
 // than 5 s and 1 GB).
 func BenchmarkRebuildStates(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	b.Run(fmt.Sprintf("units=%d", *txRedo), func(b *testing.B) {
 		log, tx := redoStore(b, *txRedo)
 		b.SetBytes(*txRedo * redolog.UnitSize)

@@ -14,7 +14,7 @@ import (
 
 // BenchmarkLoneSyncedPut shows what a writer gains by doing the sync itself, which needs [rocketstore.NoTimeout].
 func BenchmarkLoneSyncedPut(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, timeout := range []time.Duration{0, rocketstore.NoTimeout} {
 		b.Run(fmt.Sprintf("timeout=%t", timeout == 0), func(b *testing.B) {
 			put := openForPuts(b, &rocketstore.Options{Sync: rocketstore.SyncGroup, SyncTimeout: timeout})
@@ -27,7 +27,7 @@ func BenchmarkLoneSyncedPut(b *testing.B) {
 
 // BenchmarkSteadyPuts puts a message after every 50 µs of other work. With a follower, each put wakes dispatch.
 func BenchmarkSteadyPuts(b *testing.B) {
-	onlyWideOrNamed(b)
+	onlyNamed(b)
 	for _, queued := range []func(rocketstore.QueuedUnit){nil, func(rocketstore.QueuedUnit) {}} {
 		b.Run(fmt.Sprintf("followed=%t", queued != nil), func(b *testing.B) {
 			put, inPuts := openForPuts(b, &rocketstore.Options{Sync: rocketstore.SyncInterval, Queued: queued}), time.Duration(0)
@@ -48,7 +48,7 @@ func BenchmarkSteadyPuts(b *testing.B) {
 // openForPuts opens a new store, and returns a function that puts 1 KiB with a context that cannot end.
 func openForPuts(b *testing.B, o *rocketstore.Options) (put func()) {
 	b.Helper()
-	o.SegmentSize = *segment
+	o.SegmentSize = segmentSize()
 	s, err := rocketstore.Open(newDir(b), o)
 	require.NoError(b, err)
 	b.Cleanup(func() { require.NoError(b, s.Abandon()) })

@@ -50,6 +50,7 @@ func TestBenchRefusesBadTraffic(t *testing.T) {
 	require.NoError(t, p.Save(file))
 	for want, args := range map[string][]string{
 		"give only one":          {dir, "--like", store, "--workload", file},
+		"--body and the workload": {dir, "--like", store, "--body", "200"},
 		"--like is empty":        {dir, "--like", ""},
 		"add --like":             {dir, "--commitlog", dir},
 		"choose another name":    {dir, "--save-workload", file},

@@ -34,7 +34,7 @@ var exampleAdditions = map[string]string{
 	"namesrv": "--port 0",
 	"dev":     "--port 0 --grpc 0",
 	"follow":  "--report-every 10ms",
-	"bench":   "--each 1us --tune-only --rate 100 --segment-size 1048576",
+	"bench":   "--each 1us --segment-size 1MiB",
 }
 
 // TestExamplesInHelpWork runs the examples of each verb in their order, in a folder of their own. Each must succeed and have

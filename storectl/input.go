@@ -57,7 +57,11 @@ func storePaths(cmd *cobra.Command) []storePath {
 		}
 		return []storePath{{path: first, need: input.Create}}
 	case "bench":
-		return []storePath{{path: first, need: input.Scratch, ownLog: true}, {path: flagText(cmd, "like")}}
+		var paths []storePath
+		for _, dir := range cmd.Flags().Args() {
+			paths = append(paths, storePath{path: dir, need: input.Scratch, ownLog: true})
+		}
+		return append(paths, storePath{path: flagText(cmd, "like")})
 	case "diff":
 		return []storePath{{path: first}, {path: second, ownLog: true}}
 	case "backup verify":

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -8,76 +9,72 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/tool/workload"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// recoveryCases open a store of up to one segment that was killed: before its first checkpoint, after a checkpoint that
-// covered everything, and with queues and index gone. The log is in the page cache.
-func recoveryCases(o *Options) []Case {
+// recovers returns a case that opens a store of up to one segment. The log is in the page cache. The store was stopped ("clean"), or
+// killed: after a checkpoint that covered everything, before its first one ("unclean"), or with queues and index gone too ("rebuild").
+func recovers(stop string) opener {
 	const marker = "config/rocketstore.json"
-	var cases []Case
-	for _, stop := range []struct {
-		name string
-		gone []string
-	}{
-		{"unclean", []string{derive.CheckpointFile, marker}},
-		{"checkpointed", nil},
-		{"rebuild", []string{derive.CheckpointFile, marker, recovery.QueueDir, "index"}},
-	} {
-		cases = append(cases, Case{
-			Name: "recovery/stop=" + stop.name + "/log=short", Ops: 1,
-			open: func(ctx context.Context, dir string) (*Run, error) { return openRecovery(ctx, dir, o, stop.gone) },
-		})
+	gone := map[string][]string{"unclean": {derive.CheckpointFile, marker}, "rebuild": {derive.CheckpointFile, marker, recovery.QueueDir, recovery.IndexDir}}
+	return func(ctx context.Context, s *setup) (*Run, error) {
+		end := (*rocketstore.Store).Abandon
+		if stop == "clean" {
+			end = func(store *rocketstore.Store) error { return store.Close(context.WithoutCancel(ctx)) }
+		}
+		return openRecovery(ctx, s, gone[stop], end)
 	}
-	return cases
 }
 
-func openRecovery(ctx context.Context, dir string, o *Options, gone []string) (*Run, error) {
-	s, err := openStore(dir, o, rocketstore.Options{Sync: rocketstore.SyncInterval})
+func openRecovery(ctx context.Context, s *setup, gone []string, end func(*rocketstore.Store) error) (*Run, error) {
+	store, err := rocketstore.Open(s.dir, s.options())
 	if err != nil {
 		return nil, err
 	}
-	p := workload.Default()
-	p.Topics[0].Queues = 4
-	end, err := fillSegment(ctx, s, p, o)
-	if err := errors.Join(err, s.Abandon()); err != nil {
+	length, err := fillSegment(ctx, store, s, func(*message.Message) {})
+	if err := errors.Join(err, end(store)); err != nil {
 		return nil, err
 	}
 	step := func(int) error {
 		for _, name := range gone {
-			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
 				return err
 			}
 		}
-		s, err := openStore(dir, o, rocketstore.Options{Sync: rocketstore.SyncInterval})
+		store, err := rocketstore.Open(s.dir, s.options())
 		if err != nil {
 			return err
 		}
-		return s.Abandon()
+		return end(store)
 	}
-	return &Run{Step: step, Close: func() error { return nil }, bytes: end}, nil
+	return &Run{Bytes: length, Step: step, Close: func() error { return nil }}, nil
 }
 
 // fillSegment puts messages until a segment is nearly full or the time to set up is over, and makes a checkpoint.
-// It returns the end of the log.
-func fillSegment(ctx context.Context, s *rocketstore.Store, p *workload.Profile, o *Options) (end int64, err error) {
-	source, syncAt := p.Source(0), int64(1<<20)
-	for inTime := o.setUpTimer(); end < o.SegmentSize/16*15 && (end < 1<<20 || inTime()); {
-		r, err := s.Put(ctx, source.Next())
-		if err != nil {
+// It passes each message to seen, and returns the end of the log.
+func fillSegment(ctx context.Context, store *rocketstore.Store, s *setup, seen func(*message.Message)) (end int64, err error) {
+	source, syncAt := s.traffic.Source(0), int64(1<<20)
+	for inTime := s.timer(); end < s.segment/16*15 && (end < 1<<20 || inTime()); {
+		m := source.Next()
+		r, err := store.PutLoose(ctx, m)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return 0, err
 		}
+		seen(m)
 		end = r.PhysicalOffset + int64(r.Size)
 		if end >= syncAt { // or the page cache hides a slow disk
 			syncAt = 2 * end
-			if err := s.WaitDurable(ctx, r.PhysicalOffset); err != nil {
+			if err := store.Sync(); err != nil {
 				return 0, err
 			}
 		}
 	}
-	if err := s.WaitDispatched(ctx, end); err != nil {
+	if err := store.Sync(); err != nil {
 		return 0, err
 	}
-	return end, s.Checkpoint(ctx)
+	if err := store.WaitDispatched(ctx, end); err != nil {
+		return 0, err
+	}
+	return end, store.Checkpoint(ctx)
 }

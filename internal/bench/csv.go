@@ -3,8 +3,9 @@ package bench
 import (
 	"encoding/csv"
 	"io"
+	"math"
 	"strconv"
-	"time"
+	"strings"
 )
 
 // WriteCSV writes a heading and a row for each case, or after a long run for each interval. An unknown figure is empty.
@@ -13,22 +14,32 @@ func (r *Report) WriteCSV(w io.Writer) error {
 	if len(r.Intervals) > 0 {
 		results = r.Intervals
 	}
-	number := func(x float64, decimals int, known bool) string {
-		if !known {
+	number := func(x float64) string {
+		if math.IsNaN(x) {
 			return ""
 		}
-		return strconv.FormatFloat(x, 'f', decimals, 64)
+		return strconv.FormatFloat(math.Round(x*1e6)/1e6, 'f', -1, 64)
 	}
-	nanoseconds := func(d time.Duration) string { return number(float64(d), 0, d > 0) }
-	rows := [][]string{{"name", "end", "seconds", "ops", "opsPerSecond", "bytesPerSecond", "p50", "p99", "p999", "syncsPerOp"}}
-	for _, x := range results {
-		if x.Refused != "" {
-			continue
+	heads := []string{"name", "end", "dir", "verdict"}
+	for _, p := range parameters() {
+		heads = append(heads, p.name)
+	}
+	for _, f := range Figures() {
+		heads = append(heads, f.Key)
+	}
+	rows := [][]string{heads}
+	for _, x := range measured(results) {
+		if strings.IndexAny(x.Dir, "=+-@\t\r") == 0 { // or a spreadsheet takes it for a formula
+			x.Dir = "./" + x.Dir
 		}
-		rows = append(rows, []string{
-			x.Name, number(x.End, 3, x.End > 0), number(x.Seconds, 6, true), strconv.FormatInt(x.Ops, 10), number(x.Rate, 1, true),
-			number(x.Bytes, 0, x.Bytes > 0 || x.Ops == 0), nanoseconds(x.P50), nanoseconds(x.P99), nanoseconds(x.P999), number(x.Syncs, -1, x.SyncsCounted),
-		})
+		row := []string{x.Name, number(positive(x.End)), x.Dir, x.Verdict}
+		for _, p := range parameters() {
+			row = append(row, x.Values.text(p.name))
+		}
+		for _, f := range Figures() {
+			row = append(row, number(f.Of(x)))
+		}
+		rows = append(rows, row)
 	}
 	return csv.NewWriter(w).WriteAll(rows)
 }

@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 
 	"github.com/rocketstore/rocketstore/internal/text/mapfail"
@@ -11,45 +10,19 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// deviceCases measure a durable append without a store, which is the limit for any store on this disk.
-func deviceCases(o *Options) []Case {
-	var cases []Case
-	for _, how := range []string{"pwrite", "mmap"} {
-		for _, blocks := range []string{"sparse", "reserved", "zeroed"} {
-			for _, size := range []int64{1 << 10, 4 << 10, 64 << 10} {
-				if !o.Wide && (blocks == "sparse" || size == 4<<10) {
-					continue
-				}
-				cases = append(cases, Case{
-					Name: fmt.Sprintf("device/how=%s/blocks=%s/size=%d", how, blocks, size), Ops: 1, Bytes: size,
-					open: onFiles(func(_ context.Context, dir folder) (*Run, error) {
-						return openDevice(dir, how, blocks, size, o)
-					}),
-				})
-			}
-		}
-	}
-	return cases
-}
-
-// makeFile creates a file of a segment's size, and returns how many of its bytes are ready. Blocks says how they are reserved.
-func makeFile(fsys mappedfile.FS, name, blocks string, o *Options) (mappedfile.File, int64, error) {
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)
+// makeFile creates a file of a segment's size, and returns how many of its bytes are ready. If next is nil, the file stays sparse.
+func makeFile(s *setup, name string, next func(n int) []byte) (mappedfile.File, int64, error) {
+	f, err := s.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)
 	if err != nil {
 		return nil, 0, err
 	}
-	size := o.SegmentSize
+	size := s.segment
 	err = f.Truncate(size)
-	if err == nil && blocks != "sparse" {
+	if err == nil && next != nil {
 		err = f.Allocate(0, size)
 	}
-	switch {
-	case err != nil:
-	case blocks == "zeroed":
-		zeros := make([]byte, fillPiece)
-		size, err = fillFile(f, func(n int) []byte { return zeros[:n] }, o)
-	case blocks == "random":
-		size, err = fillFile(f, workload.Noises(fillPiece, 1)[0].Next, o)
+	if err == nil && next != nil {
+		size, err = fillFile(f, next, s)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -60,17 +33,19 @@ func makeFile(fsys mappedfile.FS, name, blocks string, o *Options) (mappedfile.F
 	return f, size, nil
 }
 
+func randomBytes() func(n int) []byte { return workload.Noises(fillPiece, 1)[0].Next }
+
 // fillPiece is the longest write of fillFile.
 const fillPiece = 1 << 20
 
 // fillFile writes the bytes of next until the file has a segment's size or the time to set up is over.
-func fillFile(f mappedfile.File, next func(n int) []byte, o *Options) (size int64, err error) {
-	for inTime := o.setUpTimer(); err == nil && size < o.SegmentSize; {
-		if size > 0 && !inTime() {
+func fillFile(f mappedfile.File, next func(n int) []byte, s *setup) (size int64, err error) {
+	for inTime := s.timer(); err == nil && size < s.segment; {
+		if size > 0 && size >= s.block() && !inTime() {
 			break
 		}
 		var n int
-		n, err = f.WriteAt(next(int(min(fillPiece, o.SegmentSize-size))), size)
+		n, err = f.WriteAt(next(int(min(fillPiece, s.segment-size))), size)
 		// A sync at each power of two keeps the page cache from hiding a slow disk.
 		size += int64(n)
 		if err == nil && size&(size-1) == 0 {
@@ -82,30 +57,47 @@ func fillFile(f mappedfile.File, next func(n int) []byte, o *Options) (size int6
 
 // deviceFile takes durable appends.
 type deviceFile struct {
-	dir         folder
-	how, blocks string
-	options     *Options
-	f           mappedfile.File
-	m           mappedfile.Mapping // nil under pwrite
-	at, size    int64
+	*setup
+	f        mappedfile.File
+	m        mappedfile.Mapping // nil under pwrite
+	at, size int64
 }
 
-func openDevice(dir folder, how, blocks string, block int64, o *Options) (*Run, error) {
-	d := &deviceFile{dir: dir, how: how, blocks: blocks, options: o}
+// recordOverhead is about the bytes of a record besides its body.
+const recordOverhead = 128
+
+// block returns the bytes of one record from each writer.
+func (s *setup) block() int64 { return int64(s.writers) * int64(s.body+recordOverhead) }
+
+// openDevice writes a record of each writer at once, and syncs. No store can do more for writers that wait for the disk.
+func openDevice(_ context.Context, s *setup) (*Run, error) {
+	switch {
+	case s.write == mappedfile.Staged:
+		return nil, refusal("only a log can stage its writes")
+	case s.block() > s.segment:
+		return nil, refusal("the records of all writers do not fit into the file; raise --segment-size")
+	}
+	d := &deviceFile{setup: s}
 	if err := d.open(); err != nil {
 		return nil, errors.Join(err, d.close())
 	}
-	noise, syncs := workload.Noises(int(block), 1)[0], int64(0)
+	block := int(s.block())
+	noise, syncs := workload.Noises(block, 1)[0], int64(0)
 	step := func(int) error {
 		syncs++
-		return d.append(noise.Next(int(block)))
+		return d.append(noise.Next(block))
 	}
-	return &Run{Step: step, Syncs: func() int64 { return syncs }, Close: d.close}, nil
+	return &Run{Ops: int64(s.writers), Bytes: int64(s.body), Step: step, Syncs: func() int64 { return syncs }, Close: d.close}, nil
 }
 
 func (d *deviceFile) open() (err error) {
-	d.f, d.size, err = makeFile(d.dir.fsys, "device", d.blocks, d.options)
-	if err != nil || d.how == "pwrite" {
+	zeros := make([]byte, fillPiece)
+	next := func(n int) []byte { return zeros[:n] }
+	if d.sparse {
+		next = nil
+	}
+	d.f, d.size, err = makeFile(d.setup, "device", next)
+	if err != nil || d.write == mappedfile.Pwrite {
 		return err
 	}
 	m, err := d.f.Map(d.size, mappedfile.ReadWrite)
@@ -137,16 +129,16 @@ func (d *deviceFile) append(b []byte) error {
 	return d.f.Sync()
 }
 
-// rewind returns to the start. Sparse and reserved blocks need a new file, because a second write to a block is cheaper.
+// rewind returns to the start. Sparse blocks need a new file, because a second write to a block is cheaper.
 func (d *deviceFile) rewind() error {
 	d.at = 0
-	if d.blocks == "zeroed" {
+	if !d.sparse {
 		return nil
 	}
 	if err := d.close(); err != nil {
 		return err
 	}
-	if err := d.dir.fsys.Remove("device"); err != nil {
+	if err := d.fsys.Remove("device"); err != nil {
 		return err
 	}
 	return d.open()

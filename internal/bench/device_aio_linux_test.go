@@ -49,7 +49,7 @@ func TestAIOKeepsTheQueueFullAndCountsEveryRequest(t *testing.T) {
 
 func TestAIOReadsAndReportsAShortRead(t *testing.T) {
 	run, _, read := aioRun(t, os.O_RDONLY, false)
-	_, err := (&Case{Ops: 1}).Drive(run, func(begun int64) bool { return begun < 11 })
+	_, err := run.Drive(func(begun int64) bool { return begun < 11 })
 	require.ErrorContains(t, err, "offset 1000: the device moved 50 of 100 bytes")
 	require.Equal(t, bytes.Repeat([]byte{255}, 1000), bytes.Join((*read)[:10], nil))
 }

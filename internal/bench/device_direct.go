@@ -3,14 +3,15 @@ package bench
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/bench/system"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 const errNoDirect = refusal("O_DIRECT needs Linux and a file system that offers it in blocks of 4096 bytes")
@@ -25,39 +26,24 @@ type directLoad struct {
 // nextRequest returns the buffer and the file offset of a request. A slot has at most one request in flight.
 type nextRequest func(slot int) (buffer []byte, offset int64)
 
-// directCases bypass the page cache. They use blocks that were written before.
-func directCases(o *Options) []Case {
-	loads := []directLoad{{"syncwrite", 4 << 10, 0}, {"syncwrite", 64 << 10, 0}, {"write", 1 << 20, 0}, {"read", 1 << 20, 0}, {"randread", 4 << 10, 0}}
-	for _, depth := range o.Depths {
-		loads = append(loads, directLoad{"randread", 4 << 10, depth}, directLoad{"randwrite", 4 << 10, depth})
-		if !o.Quick {
-			loads = append(loads, directLoad{"read", 128 << 10, depth}, directLoad{"write", 128 << 10, depth})
-		}
-	}
-	var cases []Case
-	for _, load := range loads {
-		name := fmt.Sprintf("device/how=direct/op=%s/size=%d", load.op, load.block)
-		if load.depth != 0 {
-			name = fmt.Sprintf("device/how=aio/op=%s/size=%d/iodepth=%d", load.op, load.block, load.depth)
-		}
-		cases = append(cases, Case{
-			Name: name, Ops: 1, Bytes: load.block,
-			open: onFiles(func(_ context.Context, dir folder) (*Run, error) { return openDirectCase(dir, load, *o, openDirect) }),
-		})
-	}
-	return cases
+// direct returns a case that bypasses the page cache. It uses blocks that were written before.
+func direct(op string) opener {
+	return onFiles(func(_ context.Context, s *setup) (*Run, error) {
+		return openDirectCase(s, directLoad{op, int64(s.body), s.depth}, openDirect)
+	})
 }
 
-func openDirectCase(dir folder, load directLoad, o Options, open func(string) (*os.File, error)) (*Run, error) {
-	if load.depth < 0 {
-		return nil, fmt.Errorf("the number of requests in flight is %d, want at least 1", load.depth)
+func openDirectCase(s *setup, load directLoad, open func(string) (*os.File, error)) (*Run, error) {
+	if load.block%mappedfile.PageSize != 0 {
+		return nil, refusal("O_DIRECT needs a --body that is a multiple of 4KiB")
 	}
-	o.SegmentSize = max(o.SegmentSize, load.block)
-	cached, size, err := makeFile(dir.fsys, "direct", "random", &o)
+	s.segment = max(s.segment, load.block)
+	cached, size, err := makeFile(s, "direct", randomBytes())
 	if err != nil {
 		return nil, err
 	}
-	f, err := open(filepath.Join(dir.path, "direct"))
+	name := filepath.Join(s.dir, "direct")
+	f, err := open(name)
 	if err != nil {
 		return nil, errors.Join(directError(err), cached.Close())
 	}
@@ -66,20 +52,24 @@ func openDirectCase(dir folder, load directLoad, o Options, open func(string) (*
 	// Some file systems refuse only the first request.
 	_, err = f.ReadAt(next(0))
 	if err == nil {
-		err = dropCache(f)
+		err = system.Evict(name)
 	}
 	if err != nil {
 		return nil, errors.Join(directError(err), closeFiles())
 	}
 	syncs := int64(0)
-	countSyncs := func() int64 { return syncs }
+	var countSyncs func() int64
+	if load.writes() {
+		countSyncs = func() int64 { return syncs }
+	}
 	if load.depth > 0 {
 		run, err := openAIO(f, load.writes(), load.depth, next)
 		if err != nil {
 			return nil, errors.Join(err, closeFiles())
 		}
 		closeQueue := run.Close
-		run.Syncs, run.Close = countSyncs, func() error { return errors.Join(closeQueue(), closeFiles()) }
+		run.Bytes, run.Syncs = load.block, countSyncs
+		run.Close = func() error { return errors.Join(closeQueue(), closeFiles()) }
 		return run, nil
 	}
 	transfer := f.ReadAt
@@ -94,7 +84,7 @@ func openDirectCase(dir folder, load directLoad, o Options, open func(string) (*
 		syncs++
 		return cached.Sync() // the store's kind of sync; it covers the file, whichever descriptor wrote
 	}
-	return &Run{Step: step, Syncs: countSyncs, Close: closeFiles}, nil
+	return &Run{Bytes: load.block, Step: step, Syncs: countSyncs, Close: closeFiles}, nil
 }
 
 func (l directLoad) writes() bool { return strings.HasSuffix(l.op, "write") }

@@ -13,18 +13,15 @@ const (
 	slowSeek = 2 * time.Millisecond
 )
 
-// DeviceWarnings returns the reason to doubt that a sync on this disk is durable, and names the cases that were refused or reduced.
+// DeviceWarnings returns the reason to doubt that a sync on a host's disk is durable, and names the cases that were refused there.
 func DeviceWarnings(all []Result, h Host) []string {
 	var texts []string
 	if doubt := doubtSync(all, h); doubt != "" {
-		texts = append(texts, "syncs are too fast to be real: "+doubt)
+		texts = append(texts, "syncs in "+h.Dir+" are too fast to be real: "+doubt)
 	}
 	for _, r := range all {
-		if r.Note != "" {
-			texts = append(texts, r.Name+" "+r.Note)
-		}
 		if r.Refused != "" {
-			texts = append(texts, r.Name+" was not measured: "+r.Refused)
+			texts = append(texts, r.Name+" was not measured in "+h.Dir+": "+r.Refused)
 		}
 	}
 	return texts
@@ -37,7 +34,7 @@ func doubtSync(all []Result, h Host) string {
 		if strings.HasPrefix(r.Name, "device/how=direct/op=randread/") {
 			seek = r.P50
 		}
-		waits := r.Syncs >= 1 && (strings.HasPrefix(r.Name, "device/") || strings.HasPrefix(r.Name, "sync/"))
+		waits := r.Syncs > 0 && (strings.HasPrefix(r.Name, "device/") || strings.HasPrefix(r.Name, "sync/"))
 		faster := fastest.P50 == 0 || r.P50 < fastest.P50
 		if waits && r.P50 > 0 && faster {
 			fastest = r

@@ -1,43 +1,34 @@
 package bench
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/bench/histogram"
+	"github.com/rocketstore/rocketstore/internal/bench/system"
 )
 
-// timing says how long a case runs.
+// timing says how a run is divided. If interval is positive, report receives the figures of each interval when it ends.
 type timing struct {
-	ramp, length time.Duration
-	// If interval is positive, report receives the figures of each interval when it ends.
-	interval time.Duration
-	report   func(Result)
+	length, interval time.Duration
+	report           func(Result)
 }
 
-// defaultRamp returns the time for which a case runs before it is measured.
-func defaultRamp(length time.Duration) time.Duration { return min(length/10, 2*time.Second) }
+// tally adds up what a case has done.
+type tally struct {
+	times          histogram.Times // of the steps
+	took           time.Duration
+	cpu, behind    time.Duration // behind is the longest time for Run.Settle
+	syncs, written int64
+}
 
-// measure opens a case in an empty directory, runs it and closes it. The ramp comes first, and is not measured.
-func (c *Case) measure(ctx context.Context, dir string, t timing) (res Result, err error) {
-	r, err := c.Open(ctx, dir)
-	if why, ok := errors.AsType[refusal](err); ok {
-		return Result{Name: c.Name, Refused: string(why)}, nil
-	}
-	if err != nil {
-		return Result{}, err
-	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-	if t.ramp > 0 {
-		_, err := c.Drive(r, lasting(ctx, t.ramp))
-		if err != nil {
-			return Result{}, err
-		}
-	}
-	return c.drive(r, lasting(ctx, t.length), t)
+func (t *tally) add(o *tally) {
+	t.times.Merge(&o.times)
+	t.took, t.cpu, t.behind = t.took+o.took, t.cpu+o.cpu, max(t.behind, o.behind)
+	t.syncs, t.written = t.syncs+o.syncs, t.written+o.written
 }
 
 // lasting allows steps for a time from the first call, and at least one step.
@@ -51,23 +42,24 @@ func lasting(ctx context.Context, length time.Duration) func(begun int64) bool {
 
 // Drive runs steps until more returns false. It calls more before each step with the number of steps started so far. The
 // figures cover the time from the call to the end of the last step and of the work that it started.
-func (c *Case) Drive(r *Run, more func(begun int64) bool) (Result, error) {
-	return c.drive(r, more, timing{})
+func (r *Run) Drive(more func(begun int64) bool) (Result, error) {
+	t, err := r.drive(more, timing{})
+	return r.result(t), err
 }
 
-func (c *Case) drive(r *Run, more func(begun int64) bool, t timing) (Result, error) {
-	m := &meter{c: c, run: r, timing: t, writers: make([]writerTimes, max(c.Writers, 1))}
-	errs := make([]error, len(m.writers))
-	syncs := int64(0)
-	if r.Syncs != nil {
-		syncs = r.Syncs()
+func (r *Run) drive(more func(begun int64) bool, t timing) (*tally, error) {
+	if r.writers == nil { // they are large, and a collection would disturb the next turn
+		r.writers = make([]writerTimes, max(r.Writers, 1))
 	}
+	m := &meter{run: r, timing: t}
+	errs := make([]error, len(r.writers))
 	var begun atomic.Int64
 	var failed atomic.Bool
 	next := func() bool { return !failed.Load() && more(begun.Add(1)-1) }
+	syncs, before := r.syncs(), system.Read(r.disk)
 	stop := m.start()
 	var all sync.WaitGroup
-	for w := range m.writers {
+	for w := range r.writers {
 		all.Go(func() {
 			errs[w] = r.steps(w, next, m.counter(w))
 			if errs[w] != nil {
@@ -76,15 +68,26 @@ func (c *Case) drive(r *Run, more func(begun int64) bool, t timing) (Result, err
 		})
 	}
 	all.Wait()
-	if r.Finish != nil {
-		errs = append(errs, r.Finish())
+	err := cmp.Or(errs...)
+	if err == nil && r.Finish != nil {
+		err = r.Finish()
 	}
-	res := stop()
-	res.Note = r.remark
-	if r.Syncs != nil && res.Ops > 0 {
-		res.Syncs, res.SyncsCounted = float64(r.Syncs()-syncs)/float64(res.Ops), true
+	end := time.Now()
+	m.total.syncs = r.syncs() - syncs
+	if err == nil && r.Settle != nil {
+		err = r.Settle()
 	}
-	return res, errors.Join(errs...)
+	after := system.Read(r.disk)
+	stop(end)
+	m.total.cpu, m.total.written, m.total.behind = after.Own-before.Own, after.Written-before.Written, after.At.Sub(end)
+	return &m.total, err
+}
+
+func (r *Run) syncs() int64 {
+	if r.Syncs == nil {
+		return 0
+	}
+	return r.Syncs()
 }
 
 // steps runs the steps of one writer, and passes the time of each to done.
@@ -114,17 +117,14 @@ type writerTimes struct {
 // the intervals, so that a stall of all writers shows as intervals without steps.
 type meter struct {
 	timing
-	c       *Case
-	run     *Run
-	writers []writerTimes
-	began   time.Time
-	closed  time.Duration   // the end of the last interval
-	total   histogram.Times // of the closed intervals
+	run   *Run
+	began time.Time
+	total tally // of the closed intervals
 }
 
 // counter returns the function that counts a writer's step. Only a run with intervals pays for the lock.
 func (m *meter) counter(writer int) func(time.Duration) {
-	w := &m.writers[writer]
+	w := &m.run.writers[writer]
 	if m.interval <= 0 {
 		return w.times.Add
 	}
@@ -135,26 +135,25 @@ func (m *meter) counter(writer int) func(time.Duration) {
 	}
 }
 
-// start begins the first interval. stop closes the last one, and returns the figures of all.
-func (m *meter) start() (stop func() Result) {
+// start begins the first interval, and stop closes the last one.
+func (m *meter) start() (stop func(end time.Time)) {
 	m.began = time.Now()
 	ended := make(chan struct{})
 	var clock sync.WaitGroup
 	if m.interval > 0 {
 		clock.Go(func() { m.closeIntervals(ended) })
 	}
-	return func() Result {
+	return func(end time.Time) {
 		close(ended)
 		clock.Wait()
-		m.closeInterval()
-		return m.c.result(m.run, &m.total, m.closed)
+		m.closeInterval(max(end.Sub(m.began), m.total.took))
 	}
 }
 
 // closeIntervals leaves the last interval open, so that the steps after the end of the run make no tiny one.
 func (m *meter) closeIntervals(ended <-chan struct{}) {
 	for {
-		end := m.closed.Round(m.interval) + m.interval
+		end := m.total.took.Round(m.interval) + m.interval
 		if end > m.length-m.interval/2 {
 			return
 		}
@@ -162,26 +161,25 @@ func (m *meter) closeIntervals(ended <-chan struct{}) {
 		case <-ended:
 			return
 		case <-time.After(end - time.Since(m.began)):
-			m.closeInterval()
+			m.closeInterval(time.Since(m.began))
 		}
 	}
 }
 
-func (m *meter) closeInterval() {
-	var steps histogram.Times
-	end := time.Since(m.began)
-	for i := range m.writers {
-		w := &m.writers[i]
+func (m *meter) closeInterval(end time.Duration) {
+	part := tally{took: end - m.total.took}
+	for i := range m.run.writers {
+		w := &m.run.writers[i]
 		w.mu.Lock()
-		steps.Merge(&w.times)
+		part.times.Merge(&w.times)
 		w.times = histogram.Times{}
 		w.mu.Unlock()
 	}
-	m.total.Merge(&steps)
+	m.total.times.Merge(&part.times)
+	m.total.took = end
 	if m.interval > 0 {
-		res := m.c.result(m.run, &steps, end-m.closed)
-		res.End = end.Seconds()
+		res := m.run.result(&part)
+		res.End, res.SyncsCounted = end.Seconds(), false
 		m.report(res)
 	}
-	m.closed = end
 }

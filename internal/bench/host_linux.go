@@ -8,20 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
-
-// canDrop reports whether files can be removed from the page cache.
-const canDrop = true
-
-// dropCache removes a file from the page cache (POSIX_FADV_DONTNEED).
-func dropCache(f *os.File) error {
-	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
-		return fmt.Errorf("drop %s from the page cache: %w", f.Name(), err)
-	}
-	return nil
-}
 
 // openDirect opens a file for reads and writes that bypass the page cache.
 func openDirect(name string) (*os.File, error) {

@@ -17,11 +17,11 @@ var page string
 // WriteHTML writes the report as one page that loads nothing else.
 func (r *Report) WriteHTML(w io.Writer) error {
 	t, err := template.New("report").Funcs(template.FuncMap{
-		"style":      func() template.CSS { return template.CSS(style.Page + style.Browser) }, //nolint:gosec // files of this module
-		"percent":    func(at int) string { return fmt.Sprintf("%.1f%%", 100*float64(at)/plotSize) },
-		"percentile": tune.Percentile,
-		"perSecond":  tune.PerSecond,
-		"breakable":  func(name string) []string { return strings.SplitAfter(name, "/") },
+		"style":     func() template.CSS { return template.CSS(style.Page + style.Browser) }, //nolint:gosec // files of this module
+		"percent":   func(at int) string { return fmt.Sprintf("%.1f%%", 100*float64(at)/plotSize) },
+		"breakable": func(name string) []string { return strings.SplitAfter(name, "/") },
+		"isText":    isText,
+		"stroke":    func(line int) string { return fmt.Sprintf("colour%d dash%d", line%4, line/4%3) },
 	}).Parse(page)
 	if err != nil {
 		return err
@@ -37,53 +37,7 @@ func (r *Report) WriteHTML(w io.Writer) error {
 		View      *tune.View
 		Latency   tune.Plot
 		Timelines []timeline
-		Groups    []barGroup
-		Lines     [][2]string
-	}{r, view, latency, r.timelines(), r.barGroups(), append([][2]string{{"cpu", r.Host.CPU}}, r.Host.Lines()...)})
-}
-
-// barGroup holds the cases of one group.
-type barGroup struct {
-	Name string
-	Bars []bar
-}
-
-// bar is the row of one case.
-type bar struct {
-	Result
-	Label string
-	Width float64 // of 100
-}
-
-// length returns what the bar shows: the bytes a second, or else the operations.
-func (b bar) length() float64 {
-	if b.Bytes > 0 {
-		return b.Bytes
-	}
-	return b.Rate
-}
-
-func (r *Report) barGroups() []barGroup {
-	var all []barGroup
-	for _, x := range r.Results {
-		if x.Refused != "" {
-			continue
-		}
-		name, label, _ := strings.Cut(x.Name, "/")
-		if len(all) == 0 || all[len(all)-1].Name != name {
-			all = append(all, barGroup{Name: name})
-		}
-		g := &all[len(all)-1]
-		g.Bars = append(g.Bars, bar{Result: x, Label: label})
-	}
-	for _, g := range all {
-		longest := 1.0
-		for _, b := range g.Bars {
-			longest = max(longest, b.length())
-		}
-		for i, b := range g.Bars {
-			g.Bars[i].Width = 100 * b.length() / longest
-		}
-	}
-	return all
+		Tables    []table
+		Legend    string
+	}{r, view, latency, r.timelines(), r.tables(), r.legend()})
 }

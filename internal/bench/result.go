@@ -1,82 +1,155 @@
 package bench
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
+	"reflect"
+	"strconv"
+	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/bench/histogram"
+	"github.com/rocketstore/rocketstore/internal/bench/tune"
 )
 
-// Result holds the figures of a case, or of one interval of a long run.
-//
-// A percentile is 0 if there were too few steps: P50 needs 10, P99 200, and P999 2,000. JSON then has null, as it has for
-// syncs that were not counted.
+// Result holds the figures of a case, or of one interval of a long run. [Figures] derives those that are printed.
 type Result struct {
-	Name    string        `json:"name"`
-	End     float64       `json:"end,omitempty"` // of an interval, in seconds since the ramp
-	Ops     int64         `json:"ops"`
-	Seconds float64       `json:"seconds"`
-	Rate    float64       `json:"opsPerSecond"`
-	Bytes   float64       `json:"bytesPerSecond"` // 0 if a byte rate makes no sense
-	P50     time.Duration `json:"p50"`            // of a step, in nanoseconds, like the following
-	P99     time.Duration `json:"p99"`
-	P999    time.Duration `json:"p999"`
-	Syncs   float64       `json:"syncsPerOp"` // in the cases of a store, those of its log
-	// SyncsCounted is false if Syncs is 0 only because nothing counts them.
-	SyncsCounted bool    `json:"syncsCounted"`
-	Stalled      float64 `json:"stalled"` // share of the time in steps longer than 200 µs
-	// Refused says why the case cannot run on this platform or file system. All figures are 0 then.
-	Refused string `json:"refused,omitempty"`
-	// Note says how the case was reduced to end in time.
-	Note string `json:"note,omitempty"`
+	Case
+	End     float64 // of an interval, in seconds since the ramp
+	Ops     int64
+	Seconds float64
+	Rate    float64   // operations a second: the median of Rates
+	Rates   []float64 // of each round
+	Bytes   int64     // of one operation; 0 if a byte rate makes no sense
+	// The times of a step. A percentile is 0 if there were too few steps: P50 needs 10, P99 200, and P999 2,000.
+	P50, P99, P999, Max time.Duration
+	Stalled             float64       // share of the time in steps longer than 200 µs
+	CPU                 time.Duration // of the whole process; 0 if unknown
+	Written             int64         // bytes that the device got meanwhile; 0 if unknown
+	Syncs               int64         // in the cases of a store, those of its log
+	SyncsCounted        bool
+
+	// In a comparison, Ratio is that of Rate to the first variant's. From two rounds on, the true ratio lies from Low to High.
+	Ratio, Low, High float64
+	Verdict          string // "equal" if that range holds 1, or else "faster" or "slower"
+	EqualTo          []int  // the earlier variants within the noise, counted from 1
+
+	Refused string   // why the case cannot run here; all figures are 0 then
+	Notes   []string // how the case was reduced, or why a figure is missing
 }
 
 // stall is the limit of [Result].Stalled.
 const stall = 200 * time.Microsecond
 
-// MarshalJSON writes null for the figures that are unknown, so that no script takes them for 0.
-func (r Result) MarshalJSON() ([]byte, error) {
-	type plain Result
-	var syncs *float64
-	if r.SyncsCounted {
-		syncs = &r.Syncs
-	}
-	return json.Marshal(struct {
-		plain
-		P50   histogram.Nullable `json:"p50"`
-		P99   histogram.Nullable `json:"p99"`
-		P999  histogram.Nullable `json:"p999"`
-		Syncs *float64           `json:"syncsPerOp"`
-	}{plain(r), histogram.Nullable(r.P50), histogram.Nullable(r.P99), histogram.Nullable(r.P999), syncs})
-}
-
-// Megabytes formats the byte rate, or returns a dash if it makes no sense.
-func (r Result) Megabytes() string {
-	if r.Bytes == 0 && r.Ops > 0 {
-		return "-"
-	}
-	return fmt.Sprintf("%.1f", r.Bytes/1e6)
-}
-
-// SyncsPerOp formats the syncs, or returns a dash if they were not counted.
-func (r Result) SyncsPerOp() string {
-	if !r.SyncsCounted {
-		return "-"
-	}
-	return fmt.Sprintf("%.3g", r.Syncs)
-}
-
-// result returns the figures of the steps that ended within a time.
-func (c *Case) result(r *Run, steps *histogram.Times, took time.Duration) Result {
+func (r *Run) result(t *tally) Result {
+	steps := &t.times
 	res := Result{
-		Name: c.Name, Ops: steps.Count() * c.Ops, Seconds: took.Seconds(), Stalled: steps.Above(stall),
-		P50: steps.Percentile(0.5), P99: steps.Percentile(0.99), P999: steps.Percentile(0.999),
+		Ops: steps.Count() * max(r.Ops, 1), Seconds: t.took.Seconds(), Bytes: r.Bytes, Stalled: steps.Above(stall),
+		P50: steps.Percentile(0.5), P99: steps.Percentile(0.99), P999: steps.Percentile(0.999), Max: steps.Max(),
+		CPU: t.cpu, Written: t.written, Syncs: t.syncs, SyncsCounted: r.Syncs != nil,
 	}
-	if took > 0 {
+	if t.took > 0 {
 		res.Rate = float64(res.Ops) / res.Seconds
-		res.Bytes = res.Rate * float64(cmp.Or(r.bytes, c.Bytes))
+	}
+	if r.remark != "" {
+		res.Notes = []string{r.remark}
 	}
 	return res
+}
+
+// Figure is a column of the results in all formats.
+type Figure struct {
+	Key    string               // in JSON and CSV
+	Head   string               // in a table; "" if tables lack it
+	Unit   string               // for benchstat; "" if package testing has its own
+	Of     func(Result) float64 // NaN if unknown
+	format func(float64) string
+}
+
+// Figures returns the columns. Times are in nanoseconds.
+func Figures() []Figure {
+	return []Figure{
+		{"ops", "", "", func(r Result) float64 { return float64(r.Ops) }, nil},
+		{"seconds", "", "", func(r Result) float64 { return r.Seconds }, nil},
+		{"rate", "ops/s", "", rateOf, func(x float64) string { return fmt.Sprintf("%.0f", x) }},
+		{"spread", "spread", "", func(r Result) float64 { return spread(r.Rates) }, func(x float64) string { return fmt.Sprintf("±%.0f%%", 100*x) }},
+		{"ratio", "", "", func(r Result) float64 { return positive(r.Ratio) }, nil},
+		{"ratioLow", "", "", func(r Result) float64 { return positive(r.Low) }, nil},
+		{"ratioHigh", "", "", func(r Result) float64 { return positive(r.High) }, nil},
+		{"bytesPerSecond", "MB/s", "", func(r Result) float64 { return r.Rate * positive(r.Bytes) }, func(x float64) string { return digits(x / 1e6) }},
+		{"p50", "p50", "p50-ns", p50Of, timeLabel},
+		{"p99", "p99", "p99-ns", p99Of, timeLabel},
+		{"p999", "p999", "p999-ns", func(r Result) float64 { return positive(r.P999) }, timeLabel},
+		{"max", "max", "max-ns", func(r Result) float64 { return positive(r.Max) }, timeLabel},
+		{"cpuPerOp", "cpu/op", "cpu-ns/op", func(r Result) float64 { return positive(r.CPU) / positive(r.Ops) }, timeLabel},
+		{"syncsPerSecond", "syncs/s", "syncs/s", func(r Result) float64 { return syncsOf(r) / positive(r.Seconds) }, digits},
+		{"opsPerSync", "ops/sync", "ops/sync", func(r Result) float64 { return float64(r.Ops) / positive(syncsOf(r)) }, digits},
+		{"writtenPerByte", "written", "written/body", writtenOf, digits},
+	}
+}
+
+func rateOf(r Result) float64 { return r.Rate }
+func p50Of(r Result) float64  { return positive(r.P50) }
+func p99Of(r Result) float64  { return positive(r.P99) }
+
+func syncsOf(r Result) float64 {
+	if !r.SyncsCounted {
+		return math.NaN()
+	}
+	return float64(r.Syncs)
+}
+
+// writtenOf returns the bytes that the device got for each byte of body. Only the cases that count syncs write bodies.
+func writtenOf(r Result) float64 {
+	if !r.SyncsCounted {
+		return math.NaN()
+	}
+	return positive(r.Written) / positive(r.Ops*r.Bytes)
+}
+
+// positive returns NaN for the 0 that stands for an unknown figure.
+func positive[T ~int64 | ~float64](x T) float64 {
+	if x > 0 {
+		return float64(x)
+	}
+	return math.NaN()
+}
+
+// digits keeps three digits, or all before the point.
+func digits(x float64) string {
+	if x >= 100 {
+		return fmt.Sprintf("%.0f", x)
+	}
+	return strconv.FormatFloat(x, 'f', 2-int(math.Log10(max(x, 1))), 64)
+}
+
+func timeLabel(ns float64) string { return tune.Rounded(time.Duration(ns)).String() }
+
+// Text formats the figure for a table, with a dash if it is unknown.
+func (f Figure) Text(r Result) string {
+	if x := f.Of(r); !math.IsNaN(x) {
+		return f.format(x)
+	}
+	return "-"
+}
+
+// MarshalJSON writes one flat object. An unknown figure is null, so that no script takes it for 0.
+func (r Result) MarshalJSON() ([]byte, error) {
+	fields := map[string]any{"name": r.Name, "dir": r.Dir, "option": r.Option}
+	for name, value := range r.Values {
+		fields[strings.Replace(name, "-size", "Size", 1)] = value
+	}
+	for _, f := range Figures() {
+		fields[f.Key] = nil
+		if x := f.Of(r); !math.IsNaN(x) && r.Refused == "" {
+			fields[f.Key] = x
+		}
+	}
+	optional := map[string]any{"end": r.End, "rates": r.Rates, "verdict": r.Verdict, "equalTo": r.EqualTo, "notes": r.Notes, "refused": r.Refused}
+	for key, value := range optional {
+		if !reflect.ValueOf(value).IsZero() {
+			fields[key] = value
+		}
+	}
+	return json.Marshal(fields)
 }

@@ -10,72 +10,66 @@ import (
 	"github.com/rocketstore/rocketstore/internal/bench/tune"
 )
 
-// plotSize is the width and height of a plot in its own units. The page stretches them, and y grows downwards.
-const plotSize = 1000
-
-// timeline is the long run of one case, laid out as two plots over time.
+// timeline is the long run of one case.
 type timeline struct {
-	Name, Summary         string
-	Seconds, Rates, Times []tune.Tick
-	Rate, P50, P99        string // SVG paths
+	Name, Summary string
+	Plots         []plot
+	table         table
 }
 
-func (r *Report) timelines() []timeline {
-	var all []timeline
+func (r *Report) timelines() (all []timeline) {
 	for rest := r.Intervals; len(rest) > 0; {
-		n := slices.IndexFunc(rest, func(x Result) bool { return x.Name != rest[0].Name })
-		if n < 0 {
-			n = len(rest)
+		n := 1
+		for n < len(rest) && rest[n].End > rest[n-1].End {
+			n++
 		}
-		all, rest = append(all, newTimeline(rest[:n])), rest[n:]
+		all, rest = append(all, r.newTimeline(rest[:n])), rest[n:]
 	}
 	return all
 }
 
-func newTimeline(intervals []Result) timeline {
-	t := timeline{Name: intervals[0].Name, Summary: summarize(intervals)}
+func (r *Report) newTimeline(intervals []Result) timeline {
 	length := max(intervals[len(intervals)-1].End, 1e-3)
 	x := func(seconds float64) float64 { return plotSize * seconds / length }
-	step := timeStep(length)
-	for at := time.Duration(0); at.Seconds() <= length; at += step {
-		t.Seconds = append(t.Seconds, tune.Tick{At: int(x(at.Seconds())), Label: shortClock(at)})
+	var seconds []tune.Tick
+	for at, step := time.Duration(0), timeStep(length); at.Seconds() <= length; at += step {
+		seconds = append(seconds, tune.Tick{At: int(x(at.Seconds())), Label: shortClock(at)})
 	}
+	t := timeline{Name: r.title(intervals[0]), Summary: summarize(intervals), table: intervalTable(intervals)}
+	rates := linearAxis(figuresOf(intervals, rateOf))
+	t.Plots = []plot{{"rate over time", rates.ticks, seconds, []line{{"operations a second", stairs(intervals, x, rates, rateOf)}}}}
+	if known := slices.Concat(figuresOf(intervals, p50Of), figuresOf(intervals, p99Of)); len(known) > 0 {
+		times := logAxis(known, timeLabel)
+		lines := []line{{"p99", stairs(intervals, x, times, p99Of)}, {"p50", stairs(intervals, x, times, p50Of)}}
+		t.Plots = append(t.Plots, plot{"latency over time", times.ticks, seconds, lines})
+	}
+	return t
+}
 
-	fastest, least, most := 1.0, time.Duration(math.MaxInt64), time.Duration(0)
-	for _, in := range intervals {
-		fastest = max(fastest, in.Rate)
-		if in.P50 > 0 {
-			least, most = min(least, in.P50), max(most, in.P50, in.P99)
-		}
+// intervalTable has bars that plot the rate and the p99 over time.
+func intervalTable(intervals []Result) table {
+	const width = 20
+	fastest, slowest := 1.0, time.Duration(1)
+	for _, x := range intervals {
+		fastest, slowest = max(fastest, x.Rate), max(slowest, x.P99)
 	}
-	rateStep := max(roundUp(fastest/5), 1)
-	top := rateStep * math.Ceil(fastest/rateStep)
-	rateY := func(rate float64) float64 { return plotSize * (1 - rate/top) }
-	for rate := 0.0; rate <= top; rate += rateStep {
-		t.Rates = append(t.Rates, tune.Tick{At: int(rateY(rate)), Label: tune.RateLabel(rate)})
+	bar := func(share float64) string { return strings.Repeat("#", int(width*share+0.5)) }
+	t := table{Rows: [][]string{{"second", "MB/s", "ops/s", "", "p50", "max", "p99", ""}}}
+	for _, x := range intervals {
+		t.Rows = append(t.Rows, []string{
+			fmt.Sprintf("%.2f", x.End), digits(x.Rate * float64(x.Bytes) / 1e6), fmt.Sprintf("%.0f", x.Rate), bar(x.Rate / fastest),
+			tune.Percentile(x.P50), tune.Percentile(x.Max), tune.Percentile(x.P99), bar(float64(x.P99) / float64(slowest)),
+		})
 	}
-	t.Rate = stairs(intervals, x, func(in Result) (float64, bool) { return rateY(in.Rate), true })
-	if most == 0 {
-		return t
-	}
-
-	low, high := math.Floor(math.Log10(float64(least))), math.Floor(math.Log10(float64(most)))+1
-	timeY := func(d time.Duration) float64 { return plotSize * (high - math.Log10(float64(d))) / (high - low) }
-	for e := int(low); e <= int(high); e++ {
-		d := time.Duration(math.Pow10(e))
-		t.Times = append(t.Times, tune.Tick{At: int(math.Round(timeY(d))), Label: d.String()})
-	}
-	t.P50 = stairs(intervals, x, func(in Result) (float64, bool) { return timeY(in.P50), in.P50 > 0 })
-	t.P99 = stairs(intervals, x, func(in Result) (float64, bool) { return timeY(in.P99), in.P99 > 0 })
 	return t
 }
 
 // stairs returns a path with a level piece for each interval. It has a gap where the figure is unknown.
-func stairs(intervals []Result, x func(float64) float64, y func(Result) (at float64, known bool)) string {
+func stairs(intervals []Result, x func(float64) float64, y axis, figure func(Result) float64) string {
 	var path strings.Builder
 	joined := false
 	for _, in := range intervals {
-		at, known := y(in)
+		at, known := y.at(figure(in)), !math.IsNaN(figure(in))
 		switch {
 		case known && joined:
 			fmt.Fprintf(&path, "V%.1fH%.1f", at, x(in.End))

@@ -15,14 +15,18 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
 
-// checkBenchPage renders a report with cases, a long run and a tuning.
+// checkBenchPage renders a report with a comparison, a long run and a tuning.
 func checkBenchPage(t tab) {
-	dir, o := golden.TempDir(t), &bench.Options{SegmentSize: 1 << 20}
-	report, err := (&bench.Runner{Dir: dir, Each: 100 * time.Millisecond, Interval: 10 * time.Millisecond}).Measure(t.ctx, o, "append/write=mapped/sync=interval")
+	dir := golden.TempDir(t)
+	o := &bench.Options{Dirs: []string{dir}, Values: bench.Values{"segment-size": {int64(1 << 20)}}}
+	report, err := (&bench.Runner{Each: 100 * time.Millisecond, Interval: 10 * time.Millisecond}).Measure(t.ctx, o, "append/write=mapped/sync=interval")
 	require.NoError(t, err)
-	tuned, err := (&bench.Runner{Dir: dir}).Tune(t.ctx, o)
+	tuned, err := (&bench.Runner{Each: time.Millisecond}).Run(t.ctx, o, false)
 	require.NoError(t, err)
-	report.Tuning, report.Warnings = tuned.Tuning, tuned.Warnings
+	o.Dirs, o.Values["writers"] = []string{dir, dir}, []any{int64(1), int64(4)}
+	compared, err := (&bench.Runner{Each: 10 * time.Millisecond, Repeat: 2}).Measure(t.ctx, o, "put")
+	require.NoError(t, err)
+	report.Answers, report.Results, report.Tuning, report.Warnings = tuned.Answers, compared.Results, tuned.Tuning, tuned.Warnings
 	var page bytes.Buffer
 	require.NoError(t, report.WriteHTML(&page))
 	file := filepath.Join(dir, "bench.html")

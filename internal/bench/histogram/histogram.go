@@ -18,6 +18,7 @@ const (
 type Times struct {
 	counts [buckets]int64
 	total  int64
+	max    time.Duration
 }
 
 func bucketOf(ns uint64) int {
@@ -41,6 +42,7 @@ func least(bucket int) uint64 {
 func (t *Times) Add(d time.Duration) {
 	t.counts[min(bucketOf(uint64(max(d, 0))), buckets-1)]++
 	t.total++
+	t.max = max(t.max, d)
 }
 
 // Merge adds the counts of o.
@@ -49,10 +51,14 @@ func (t *Times) Merge(o *Times) {
 		t.counts[i] += n
 	}
 	t.total += o.total
+	t.max = max(t.max, o.max)
 }
 
 // Count returns how many durations were counted.
 func (t *Times) Count() int64 { return t.total }
+
+// Max returns the longest duration exactly.
+func (t *Times) Max() time.Duration { return t.max }
 
 // At returns the duration at quantile q, 0.5 for the median. It returns 0 if nothing was counted.
 func (t *Times) At(q float64) time.Duration {

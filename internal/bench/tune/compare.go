@@ -89,11 +89,11 @@ func (t *tuner) rounds(ctx context.Context, what string, trials []Trial, n, spar
 // gains returns by which factors the medians of x are better than those of base. Latencies far below the limit count as equal.
 func (t *tuner) gains(base, x Trial) (peak, latency float64) {
 	floor := max(t.Limit/10, 1)
-	return median(x.Peak) / median(base.Peak), float64(max(median(base.P99), floor)) / float64(max(median(x.P99), floor))
+	return Median(x.Peak) / Median(base.Peak), float64(max(Median(base.P99), floor)) / float64(max(Median(x.P99), floor))
 }
 
 // late reports whether a trial misses the limit. If the defaults do, a lower p99 is worth a lower peak rate.
-func (t *tuner) late(x Trial) bool { return median(x.P99) >= t.Limit }
+func (t *tuner) late(x Trial) bool { return Median(x.P99) >= t.Limit }
 
 // promise ranks a candidate. A loss weighs more than a gain, because it will rule the candidate out.
 func (t *tuner) promise(x Trial) float64 {
@@ -118,9 +118,9 @@ func (t *tuner) judge(diskBusy float64) {
 	betterPeak := peak >= leastPeakGain && above(x.Peak, base.Peak)
 	betterLatency := latency >= leastLatencyGain && above(base.P99, x.P99)
 	// A loss needs less proof than a gain: a median beyond all runs of the defaults.
-	worsePeak := !t.late(base) && 1/peak >= leastPeakGain && median(x.Peak) < slices.Min(base.Peak)
-	worseLatency := 1/latency >= leastLatencyGain && median(x.P99) > slices.Max(base.P99)
-	change := fmt.Sprintf("changes the peak rate by %+.0f %% and p99 from %v to %v", 100*(peak-1), Rounded(median(base.P99)), Rounded(median(x.P99)))
+	worsePeak := !t.late(base) && 1/peak >= leastPeakGain && Median(x.Peak) < slices.Min(base.Peak)
+	worseLatency := 1/latency >= leastLatencyGain && Median(x.P99) > slices.Max(base.P99)
+	change := fmt.Sprintf("changes the peak rate by %+.0f %% and p99 from %v to %v", 100*(peak-1), Rounded(Median(base.P99)), Rounded(Median(x.P99)))
 	switch {
 	case worsePeak || worseLatency:
 		t.Verdict = fmt.Sprintf("Keep the other defaults. The best candidate, %v, %s, so it is worse in at least one.", x.Setting, change)
@@ -146,8 +146,8 @@ func (t *tuner) doubt(diskBusy float64) string {
 	switch {
 	case t.tooShort(t.trialLength()):
 		return fmt.Sprintf("runs of %v are too short to show the disk; %s to 300ms or more", Rounded(t.trialLength()), longer)
-	case median(t.others) > busyShare:
-		return fmt.Sprintf("other programs took %.0f %% of the processors; %s", 100*median(t.others), quiet)
+	case Median(t.others) > busyShare:
+		return fmt.Sprintf("other programs took %.0f %% of the processors; %s", 100*Median(t.others), quiet)
 	case diskBusy > 0.5:
 		return fmt.Sprintf("the disk was busy for %.0f %% of the time in which the bench did nothing; %s", 100*diskBusy, quiet)
 	case len(t.Checked) == 0 || min(len(t.Checked[0].Peak), len(t.Checked[1].Peak)) < leastRounds:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/bench/system"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
 
@@ -178,7 +179,7 @@ func (c *consumer) evict() error {
 	log := filepath.Join(c.dir, "commitlog")
 	files, err := os.ReadDir(log)
 	for _, f := range files {
-		err = errors.Join(err, evict(filepath.Join(log, f.Name())))
+		err = errors.Join(err, system.Evict(filepath.Join(log, f.Name())))
 	}
 	return err
 }

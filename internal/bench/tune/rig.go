@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/bench/system"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/message"
@@ -34,14 +35,6 @@ type rig struct {
 	maxLog      int64
 	maxUnsynced int64 // what the disk syncs in two seconds; more would leave the length of a run to the page cache
 	warnings    []string
-}
-
-// counters only grow. Those that the system does not have stay 0.
-type counters struct {
-	at          time.Time
-	read        int64         // bytes that this process has read from devices
-	all, others time.Duration // time of all processors, and what other programs took of it
-	diskBusy    time.Duration
 }
 
 func (r *rig) open(ctx context.Context) (err error) {
@@ -92,13 +85,13 @@ func writeSpeed(ctx context.Context, name string, most int64, limit time.Duratio
 }
 
 func (r *rig) idle(ctx context.Context) (late time.Duration, diskBusy float64, err error) {
-	before := readCounters(r.home)
+	before := system.Read(r.home)
 	out, err := (&pacedLoad{
 		Writers: 1, Length: r.Unit, Grace: r.Unit, Sleep: r.timer.Sleep,
 		Gap: func() time.Duration { return min(200*time.Microsecond, r.Unit/MinSamples) }, Put: func(int) error { return nil },
 	}).Run(ctx)
-	after := readCounters(r.home)
-	return out.Times.Percentile(0.99), float64(after.diskBusy-before.diskBusy) / float64(after.at.Sub(before.at)), err
+	after := system.Read(r.home)
+	return out.Times.Percentile(0.99), float64(after.DiskBusy-before.DiskBusy) / float64(after.At.Sub(before.At)), err
 }
 
 func (r *rig) openStore(dir string, o rocketstore.Options) (*rocketstore.Store, error) {
@@ -118,7 +111,7 @@ func (r *rig) run(ctx context.Context, p plan) (f figures, err error) {
 	if err := r.makeQueues(ctx, s); err != nil {
 		return f, err
 	}
-	put, before := r.putter(ctx, s, o.SyncTimeout == rocketstore.NoTimeout), readCounters(r.home)
+	put, before := r.putter(ctx, s, o.SyncTimeout == rocketstore.NoTimeout), system.Read(r.home)
 	stop := r.startConsumers(ctx, p.rate)
 	if p.fixed > 0 {
 		f.Point, err = r.atFixedRate(ctx, p, put)
@@ -134,9 +127,9 @@ func (r *rig) run(ctx context.Context, p plan) (f figures, err error) {
 		f.peak, err = r.flatOut(ctx, s, p.flatOut, put)
 	}
 	readErr := stop(&f.Point)
-	after := readCounters(r.home)
-	f.FromDisk = float64(after.read-before.read) / after.at.Sub(before.at).Seconds()
-	f.others = float64(after.others-before.others) / float64(max(after.all-before.all, time.Second))
+	after := system.Read(r.home)
+	f.FromDisk = float64(after.Read-before.Read) / after.At.Sub(before.At).Seconds()
+	f.others = float64(after.Others-before.Others) / float64(max(after.All-before.All, time.Second))
 	return f, cmp.Or(ctx.Err(), err, readErr)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/bench/system"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
@@ -44,21 +45,21 @@ func TestEveryCandidateRunsInARealStore(t *testing.T) {
 
 func TestEveryPassOfAConsumerReadsFromTheDisk(t *testing.T) {
 	r := openRig(t)
-	c, before := r.consumers[0], readCounters(r.home).read
+	c, before := r.consumers[0], system.Read(r.home).Read
 	segment := filepath.Join(c.dir, "commitlog", "00000000000000000000")
-	require.NoError(t, evict(segment))
+	require.NoError(t, system.Evict(segment))
 	_, err := os.ReadFile(segment)
 	require.NoError(t, err)
-	if readCounters(r.home).read == before {
+	if system.Read(r.home).Read == before {
 		t.Skip("this system or file system cannot evict")
 	}
-	require.NoError(t, evict(segment))
+	require.NoError(t, system.Evict(segment))
 	c.ready = func() {}
 	for range 3 {
-		before, c.bytes, c.pace = readCounters(r.home).read, 0, math.Inf(1)
+		before, c.bytes, c.pace = system.Read(r.home).Read, 0, math.Inf(1)
 		require.NoError(t, c.pass(t.Context()))
 		require.Positive(t, c.bytes)
-		require.GreaterOrEqual(t, float64(readCounters(r.home).read-before), coldShare*float64(c.bytes))
+		require.GreaterOrEqual(t, float64(system.Read(r.home).Read-before), coldShare*float64(c.bytes))
 	}
 }
 

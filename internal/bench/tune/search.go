@@ -48,7 +48,7 @@ func (t *tuner) search(ctx context.Context) error {
 		switch {
 		case f.P99 >= t.Limit || f.Unsent*100 > f.Puts:
 			f.Missed = "over the limit"
-		case f.Drain > cmp.Or(t.options(t.Advised).FlushEvery, flushEvery):
+		case f.Drain > cmp.Or(t.options(t.Advised).FlushEvery, FlushEvery):
 			// The page cache takes any rate for a while. A disk that keeps up syncs one period's puts within a period.
 			f.Missed = "the disk falls behind"
 		case f.LagGrew:
@@ -161,7 +161,7 @@ func (t *tuner) answer() {
 	if t.Rate == 0 && farFromAnswer && t.nextRate(false) != 0 {
 		t.warn("the time ran out before the search came close to an answer; %s", longer)
 	}
-	if others := median(t.others); others > busyShare {
+	if others := Median(t.others); others > busyShare {
 		t.warn("other programs took %.0f %% of the processors at the fixed rates, so a quiet machine may take more", 100*others)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/bench/system"
 )
 
 // PerSecond formats a rate.
@@ -57,7 +59,7 @@ func NewView(r *Result) *View {
 	}
 	for _, p := range r.Points {
 		fromDisk := "-"
-		if countsReads {
+		if system.Linux {
 			fromDisk = fmt.Sprintf("%.0f MB/s", p.FromDisk/1e6)
 		}
 		v.Latency = append(v.Latency, []string{
@@ -82,7 +84,7 @@ func spread[T ~int64 | ~float64](all []T, format func(T) string) string {
 	if slices.Contains(all, 0) {
 		return "-"
 	}
-	return fmt.Sprintf("%s (%s to %s)", format(median(all)), format(slices.Min(all)), format(slices.Max(all)))
+	return fmt.Sprintf("%s (%s to %s)", format(Median(all)), format(slices.Min(all)), format(slices.Max(all)))
 }
 
 // Figures returns the plot and the tables as text.

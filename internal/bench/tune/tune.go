@@ -37,8 +37,8 @@ const (
 	maxRate      = 1e7
 	// MinSamples is the least number of puts from which anything is concluded.
 	MinSamples = 200
-	// flushEvery is the default of Options.FlushEvery. A shorter run under SyncInterval never meets a sync.
-	flushEvery = 500 * time.Millisecond
+	// FlushEvery is the default of Options.FlushEvery. A shorter run under SyncInterval never meets a sync.
+	FlushEvery = 500 * time.Millisecond
 	// busyShare is the share of the processors that other programs may take.
 	busyShare = 0.25
 )
@@ -85,6 +85,17 @@ const (
 	compareUnits = 88
 	totalUnits   = 135
 )
+
+// extra returns the further time that many queues need, as a share of the usual. Each run creates and deletes all queues.
+func (c Config) extra() (share float64) {
+	for _, topic := range c.Profile.Topics {
+		share += float64(topic.Queues) / 1000
+	}
+	return min(max(share-0.1, 0), 2)
+}
+
+// Length returns about how long [Run] takes.
+func (c Config) Length() time.Duration { return time.Duration(totalUnits * (1 + c.extra()) * float64(c.Unit)) }
 
 // Result is the outcome of [Run].
 type Result struct {
@@ -146,11 +157,7 @@ func Run(ctx context.Context, c Config) (res *Result, err error) {
 	}
 	c.Goal = c.withDefaults(len(lagging(c.Profile)))
 	c.Unit = max(c.Unit, time.Millisecond)
-	t := tuner{Goal: c.Goal, unit: c.Unit, progress: c.Progress, start: time.Now()}
-	for _, topic := range c.Profile.Topics { // each run creates and deletes all queues
-		t.extra += float64(topic.Queues) / 1000
-	}
-	t.extra = min(max(t.extra-0.1, 0), 2)
+	t := tuner{Goal: c.Goal, unit: c.Unit, progress: c.Progress, start: time.Now(), extra: c.extra()}
 	r := &rig{Config: c}
 	defer func() { err = errors.Join(err, r.close()) }()
 	if err := r.open(ctx); err != nil {
@@ -214,15 +221,16 @@ func (t *tuner) fits(runs, units int) bool {
 
 // tooShort reports whether a run of that length says nothing about the disk.
 func (t *tuner) tooShort(length time.Duration) bool {
-	mayMissTheFlush := t.Sync == rocketstore.SyncInterval && length <= flushEvery
-	return length < flushEvery/5 || mayMissTheFlush
+	mayMissTheFlush := t.Sync == rocketstore.SyncInterval && length <= FlushEvery
+	return length < FlushEvery/5 || mayMissTheFlush
 }
 
 func (t *tuner) warn(format string, args ...any) {
 	t.Warnings = append(t.Warnings, fmt.Sprintf(format, args...))
 }
 
-func median[T ~int64 | ~float64](all []T) T {
+// Median returns the middle value, or 0 without any.
+func Median[T ~int64 | ~float64](all []T) T {
 	if len(all) == 0 {
 		return 0
 	}

@@ -44,6 +44,7 @@ var libraries = map[string]string{
 	"github.com/cespare/xxhash/v2":        "internal index recovery _test",
 	"github.com/klauspost/compress":       "internal/format internal/tool producer broker _test",
 	"github.com/pierrec/lz4/v4":           "internal/format producer _test",
+	"github.com/dustin/go-humanize":       "internal/bench",
 	"golang.org/x/text":                   "internal/tool internal/text/textfile",
 	"github.com/expr-lang/expr":           "internal/tool",
 	"github.com/hashicorp":                "internal/consensus",

@@ -46,7 +46,7 @@ var commonFlags = map[string]string{
 	"repair":  "accept-loss dry-run list undo finish force",
 	"swap":    "from dry-run",
 
-	"bench":   "case list for sync like html each",
+	"bench":   "case body writers sync repeat each html",
 	"broker":  "store name namesrv config set print http",
 	"consume": "topic namesrv group from count format",
 	"demo":    "dialect",
@@ -94,7 +94,7 @@ var ownFlags = map[string]string{
 	"plan":    "start-anew undelete",
 	"recover": "start-anew undelete",
 	"rebuild": "from until",
-	"bench":   "p99 rate writers consumers workload save-workload tune-only all wide iodepth ramp interval csv pages segment-size quiet",
+	"bench":   "queues keys write segment-size prealloc pages iodepth all list for ramp interval csv p99 rate consumers like workload save-workload quiet",
 	"namesrv": "home broker-timeout scan-every",
 	"send":    "header queue delay trace group rate from-line quiet",
 }

@@ -5,13 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
@@ -24,104 +21,117 @@ import (
 type benchFlags struct {
 	caseFlags
 	trafficFlags
-	all      bool
-	options  bench.Options
-	each     time.Duration
-	html     string
-	csv      string
-	quiet    bool
-	goal     tune.Goal
-	sync     string
-	tuneOnly bool
+	all       bool
+	options   bench.Options
+	each      time.Duration
+	html, csv string
+	quiet     bool
+	goal      tune.Goal
 }
 
 func benchVerb(a *cli.App) *cobra.Command {
-	var f benchFlags
+	f := benchFlags{options: bench.Options{Values: bench.Values{}}}
 	cmd := &cobra.Command{
-		Use:   "bench DIR [--case PATTERN] [--each 300ms | --for 10m] [--html FILE]",
-		Short: "Measure a disk and recommend settings for it",
-		Long: `Measure this machine and the disk that holds DIR, and recommend settings. It takes about a minute.
+		Use:   "bench DIR... [--case put] [--writers 1,32,256] [--html FILE]",
+		Short: "Measure a disk, and compare settings and disks",
+		Long: `Measure the disk that holds DIR, or compare settings and disks side by side.
 
-After the basic cases it compares settings, and finds the highest rate at which puts keep --p99
-while consumers catch up from the disk. It ends with a rocketstore.Options literal and lines for
-broker.conf. Those puts wait for the disk, unless you give --sync interval. The advice never
-changes that choice.
+The default run takes about a minute. It tells what durable puts cost, and what SyncInterval would
+gain and risk. Then it finds the highest rate at which puts keep --p99 while consumers catch up from
+the disk. It ends with a rocketstore.Options literal and lines for broker.conf.
 
-DIR must exist. The benchmark writes to temporary folders in DIR and removes them afterwards. It
-needs about 2 GB, or more with a longer --each. Other load on the machine affects the figures; a
-longer --each makes them steadier.
+A list of values, or several folders, is a comparison instead. Its variants run in turns. The table
+has the median, the spread and the ratio to the first variant, and tells a difference from noise.
+--case takes put (the default), transaction, query, get, append, sync, read, recovery or device.
+It also takes a regular expression for the names of --list --all.
 
---case runs only some cases, and no tuning. --for is a long run, which shows rate and p99 over time:
-used-up burst credits or a full write cache appear as a step. Ctrl-C keeps its intervals so far.
+--for is a long run, which shows rate and p99 over time. Ctrl-C keeps the finished rounds and intervals.
 
-A dash stands for a figure that was not counted, or for a percentile from too few samples.
+DIR must exist. The bench writes to temporary folders in DIR and removes them afterwards. A dash
+stands for a figure that was not counted, or for a percentile from too few samples.
 
-With --json the lines are {"host":{…}}, {"interval":{…}}, {"result":{…}}, {"warning":"…"},
-{"advice":{…}} and, last, {"tuning":{…}}. Percentiles are in ns, as in CSV, or null.`,
+With --json each variant is one object, with dir, body, writers, sync, rate and more. Times are in
+ns, or null. --for adds {"interval":{…}}, and the default run {"answer":{…}}, {"advice":{…}} and
+{"tuning":{…}}. Hosts and warnings go to standard error.`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if f.list && len(args) == 0 {
+			if f.list {
 				return nil
 			}
-			return cobra.ExactArgs(1)(cmd, args)
+			return cobra.MinimumNArgs(1)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := cmd.Flags().Changed
-			if err := cmp.Or(checkCombination(given), f.checkLists(), f.readTimes(given), f.readGoal(given("consumers"))); err != nil {
+			f.options.Dirs = args
+			if err := cmp.Or(checkCombination(given), f.readTimes(given), f.readGoal(given)); err != nil {
 				return err
 			}
-			f.options.Quick = !f.all
 			if f.list {
 				return listCases(a, &f)
 			}
-			if err := f.checkTraffic(cmd, args[0]); err != nil {
-				return err
+			for _, dir := range args {
+				if err := f.checkTraffic(cmd, dir); err != nil {
+					return err
+				}
 			}
 			if err := f.chooseWorkload(cmd.Context(), a); err != nil || f.save != "" {
 				return err
 			}
-			return runBench(cmd.Context(), a, args[0], &f)
+			return runBench(cmd.Context(), a, &f)
 		},
 	}
-	cmd.Flags().DurationVar(&f.each, "each", 300*time.Millisecond, "how long each case runs; tuning takes about 135 times as long")
-	cmd.Flags().Int64Var(&f.options.SegmentSize, "segment-size", 64<<20, "segment size in bytes")
-	cmd.Flags().IntSliceVar(&f.options.Pages, "pages", nil, "pages of 4096 bytes that a ranged sync covers (default 1,4,16,64,256)")
-	cmd.Flags().BoolVar(&f.all, "all", false, "add the cases that measure this library rather than the disk")
-	cmd.Flags().BoolVar(&f.options.Wide, "wide", false, "more body sizes, writers and queues")
+	f.options.Values.DefineFlags(cmd.Flags().Func)
+	cmd.Flags().DurationVar(&f.each, "each", 0, "how long a case runs in a round (default 1s); the default run takes 200 times as long (default 300ms)")
+	cmd.Flags().BoolVar(&f.all, "all", false, "measure the full table of cases")
 	cmd.Flags().StringVar(&f.html, "html", "", "write an HTML report with plots to this file")
-	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "hide the progress bar")
-	cmd.Flags().StringVar(&f.sync, "sync", "group", "durability to tune for: group waits for the disk, interval does not")
+	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "hide the expected time and the progress")
 	cmd.Flags().DurationVar(&f.goal.Limit, "p99", 5*time.Millisecond, "limit for the 99th percentile of a put's latency")
 	cmd.Flags().IntVar(&f.goal.Consumers, "consumers", 0, "consumers that catch up from the disk (default: the workload's lagging groups, or 2)")
-	cmd.Flags().IntVar(&f.goal.Writers, "writers", 0, "puts that may be under way (default 64, or 1 with --sync interval)")
 	cmd.Flags().Float64Var(&f.goal.Rate, "rate", 0, "measure this many messages a second instead of searching")
-	cmd.Flags().BoolVar(&f.tuneOnly, "tune-only", false, "skip the basic cases")
 	cmd.Flags().StringVar(&f.csv, "csv", "", "write a row for each case, or with --for for each interval, to this file")
 	f.addCaseFlags(cmd)
 	f.addTrafficFlags(cmd)
 	return cmd
 }
 
-func (f *benchFlags) readGoal(consumersGiven bool) error {
+// tunes reports whether this is the default run.
+func (f *benchFlags) tunes() bool { return len(f.cases) == 0 && f.repeat == 0 && f.options.Tunes() }
+
+// patterns returns the cases to measure; none stands for all.
+func (f *benchFlags) patterns() []string {
+	if len(f.cases) == 0 && !f.all {
+		return []string{"put"}
+	}
+	return f.cases
+}
+
+func (f *benchFlags) readGoal(given func(flag string) bool) error {
+	for _, flag := range []string{"p99", "consumers", "rate"} {
+		if given(flag) && !f.tunes() {
+			return fmt.Errorf("--%s belongs to the default run, which takes one folder, single values, and no --case, --for, --repeat, --write or --prealloc", flag)
+		}
+	}
 	switch {
-	case f.sync != "interval" && f.sync != "group":
-		return fmt.Errorf("--sync is %q: it must be group or interval", f.sync)
 	case f.goal.Limit <= 0:
 		return fmt.Errorf("--p99 is %v: it must be positive", f.goal.Limit)
 	case f.goal.Consumers < 0:
 		return fmt.Errorf("--consumers is %d: it must be 0 or more", f.goal.Consumers)
+	case given("each") && f.each <= 0:
+		return fmt.Errorf("--each is %v: it must be positive", f.each)
 	}
-	if f.sync == "interval" {
-		f.goal.Sync = rocketstore.SyncInterval
-	}
-	if consumersGiven && f.goal.Consumers == 0 {
+	if given("consumers") && f.goal.Consumers == 0 {
 		f.goal.Consumers = -1
 	}
 	return nil
 }
 
-func (f *benchFlags) validate(dir string) error {
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return errors.Join(fmt.Errorf("%s is not a directory", dir), err)
+func (f *benchFlags) validate(a *cli.App) error {
+	for _, dir := range f.options.Dirs {
+		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+			return errors.Join(fmt.Errorf("%s is not a directory: name an existing one on the disk to measure", dir), err)
+		}
+		if err := stores.CheckUnused(a, dir, &rocketstore.Options{}); err != nil {
+			return err
+		}
 	}
 	for _, file := range [][2]string{{"--html", f.html}, {"--csv", f.csv}} {
 		flag, name := file[0], file[1]
@@ -135,61 +145,27 @@ func (f *benchFlags) validate(dir string) error {
 	if f.csv != "" && filepath.Clean(f.csv) == filepath.Clean(f.html) {
 		return fmt.Errorf("--html and --csv both name %s: give each its own file", f.csv)
 	}
-	if f.each <= 0 || f.options.SegmentSize < 1<<20 {
-		return fmt.Errorf("--each is %v and --segment-size is %d: they must be positive and at least %d, respectively", f.each, f.options.SegmentSize, 1<<20)
-	}
 	return nil
 }
 
-func runBench(ctx context.Context, a *cli.App, dir string, f *benchFlags) error {
-	if err := errors.Join(f.validate(dir), stores.CheckUnused(a, dir, &rocketstore.Options{})); err != nil {
+func runBench(ctx context.Context, a *cli.App, f *benchFlags) (err error) {
+	if err := f.validate(a); err != nil {
 		return err
 	}
-	cases, err := bench.Select(&f.options, f.cases...)
-	if err != nil {
-		return err
-	}
-	progress := a.Err
-	if f.quiet || a.JSON || !a.ErrTerminal {
-		progress = io.Discard
-	}
-	bar := progressbar.NewOptions(-1, progressbar.OptionSetWriter(progress), progressbar.OptionClearOnFinish(), progressbar.OptionSetSpinnerChangeInterval(0))
-	show := func(what string) {
-		bar.Describe(fmt.Sprintf("%-66.66s", what))
-		_ = bar.Add(1) // a drawing error does not matter
-	}
-	begun := 0
-	r := &bench.Runner{
-		Dir: dir, Each: cmp.Or(f.length, f.each), Ramp: f.ramp, Interval: f.interval, Goal: f.goal, Progress: show,
-		Before: func(c *bench.Case) {
-			begun++
-			show(fmt.Sprintf("%d/%d %s", begun, len(cases), c.Name))
-		},
+	r := &bench.Runner{Each: cmp.Or(f.length, f.each), Repeat: f.repeat, Ramp: f.ramp, Interval: f.interval, Goal: f.goal}
+	progress := &benchProgress{app: a}
+	if !f.quiet {
+		r.Announce, r.Progress = progress.announce, progress.show
 	}
 	var report *bench.Report
-	switch {
-	case len(f.cases) > 0:
-		report, err = r.Measure(ctx, &f.options, f.cases...)
-	case f.tuneOnly:
-		report, err = r.Tune(ctx, &f.options)
-	default:
-		report, err = r.Run(ctx, &f.options)
+	if f.tunes() {
+		report, err = r.Run(ctx, &f.options, f.all)
+	} else {
+		report, err = r.Measure(ctx, &f.options, f.patterns()...)
 	}
-	_ = bar.Finish()
-	if err != nil && len(report.Results)+len(report.Intervals) == 0 {
+	progress.clear()
+	if len(report.Results)+len(report.Intervals) == 0 {
 		return err
 	}
-	if err == nil || len(report.Intervals) > 0 { // a long run is worth keeping, however it ends
-		err = errors.Join(err, saveReport(f.html, report.WriteHTML), saveReport(f.csv, report.WriteCSV))
-	}
-	return errors.Join(err, benchReport(a, report), nothingMeasured(report, f.cases))
-}
-
-// nothingMeasured returns an error if this system has refused all chosen cases.
-func nothingMeasured(r *bench.Report, patterns []string) error {
-	measured := len(r.Intervals) > 0 || slices.ContainsFunc(r.Results, func(x bench.Result) bool { return x.Refused == "" })
-	if len(patterns) == 0 || measured {
-		return nil
-	}
-	return fmt.Errorf("none of the chosen cases can run here: %s; choose others with --case", r.Results[0].Refused)
+	return errors.Join(err, saveReport(f.html, report.WriteHTML), saveReport(f.csv, report.WriteCSV), benchReport(a, report))
 }

@@ -16,20 +16,22 @@ import (
 type caseFlags struct {
 	cases                  []string
 	list                   bool
+	repeat                 int
 	ramp, length, interval time.Duration
 }
 
 const (
 	// longCase is what --for runs without --case. It uses up credits for throughput and fills a write cache fastest.
-	longCase         = "^device/how=direct/op=write/size=1048576$"
+	longCase         = "^device/how=direct/op=write/"
 	shortestInterval = 10 * time.Millisecond
+	mostRounds       = 1000
 	mostIntervals    = 100_000
 )
 
 func (f *benchFlags) addCaseFlags(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.cases, "case", nil, "run only the cases whose names match this regular expression; may be repeated")
-	cmd.Flags().BoolVar(&f.list, "list", false, "print the names of the cases that would run, and measure nothing; needs no DIR")
-	cmd.Flags().IntSliceVar(&f.options.Depths, "iodepth", nil, "requests that the cases device/how=aio keep in flight (default 32)")
+	cmd.Flags().StringArrayVar(&f.cases, "case", nil, "run only this case, such as put, or those that match a regular expression; may be repeated")
+	cmd.Flags().BoolVar(&f.list, "list", false, "print the chosen cases and the options that they measure, and stop; needs no DIR")
+	cmd.Flags().IntVar(&f.repeat, "repeat", 0, "rounds in which all variants run (default 5 in a comparison, or else 1)")
 	cmd.Flags().DurationVar(&f.ramp, "ramp", 0, "how long each case runs before it is measured (default: a tenth of its time, at most 2s)")
 	cmd.Flags().DurationVar(&f.length, "for", 0, "run each --case this long, with figures over time; without --case, direct writes of 1 MiB")
 	cmd.Flags().DurationVar(&f.interval, "interval", 0, "time between the figures of --for (default 1s, adjusted to give 10 to 600 figures)")
@@ -37,17 +39,15 @@ func (f *benchFlags) addCaseFlags(cmd *cobra.Command) {
 
 // checkCombination refuses flags that would have no effect.
 func checkCombination(given func(flag string) bool) error {
-	tuning := []string{"tune-only", "sync", "p99", "consumers", "writers", "rate"}
 	for _, rule := range []struct {
 		flag     string
 		excludes []string
 		why      string
 	}{
-		{"case", tuning, "skips the tuning"},
-		{"for", tuning, "skips the tuning"},
-		{"for", []string{"each"}, "sets the time of each case"},
-		{"tune-only", []string{"list", "ramp", "iodepth", "csv"}, "skips the cases"},
+		{"case", []string{"all"}, "chooses the cases"},
+		{"for", []string{"each", "repeat", "all"}, "runs each --case once, for that time"},
 		{"list", []string{"html", "csv", "save-workload"}, "writes no file"},
+		{"save-workload", []string{"body", "queues", "keys"}, "writes a file for you to edit"},
 	} {
 		for _, other := range rule.excludes {
 			if given(rule.flag) && given(other) {
@@ -61,23 +61,11 @@ func checkCombination(given func(flag string) bool) error {
 	return nil
 }
 
-func (f *benchFlags) checkLists() error {
-	for _, list := range []struct {
-		flag   string
-		values []int
-		most   int
-	}{{"--pages", f.options.Pages, 1 << 16}, {"--iodepth", f.options.Depths, 1024}} {
-		for _, n := range list.values {
-			if n <= 0 || n > list.most {
-				return fmt.Errorf("%s has %d: each value must be from 1 to %d", list.flag, n, list.most)
-			}
-		}
-	}
-	return nil
-}
-
-// readTimes checks the ramp and the times of a long run, and fills in their defaults.
+// readTimes checks the rounds, the ramp and the times of a long run, and fills in their defaults.
 func (f *caseFlags) readTimes(given func(flag string) bool) error {
+	if given("repeat") && (f.repeat < 1 || f.repeat > mostRounds) {
+		return fmt.Errorf("--repeat is %d: it must be from 1 to %d", f.repeat, mostRounds)
+	}
 	if f.ramp < 0 {
 		return fmt.Errorf("--ramp is %v: it must be 0s or more", f.ramp)
 	}
@@ -116,12 +104,13 @@ func listCases(a *cli.App, f *benchFlags) error {
 	if f.like != "" || f.file != "" {
 		f.options.Workload = workload.Default() // only its presence matters for the names
 	}
-	cases, err := bench.Select(&f.options, f.cases...)
+	f.options.Dirs = nil
+	cases, err := bench.Select(&f.options, f.patterns()...)
 	for i := 0; i < len(cases) && err == nil; i++ {
 		if a.JSON {
-			err = a.Line(map[string]string{"case": cases[i].Name})
+			err = a.Line(map[string]string{"case": cases[i].Name, "option": cases[i].Option})
 		} else {
-			_, err = fmt.Fprintln(a.Out, cases[i].Name)
+			_, err = fmt.Fprintf(a.Out, "%-64s  %s\n", cases[i].Name, cases[i].Option)
 		}
 	}
 	return err

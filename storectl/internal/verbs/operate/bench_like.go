@@ -85,7 +85,7 @@ func (f *benchFlags) chooseWorkload(ctx context.Context, a *cli.App) error {
 		return p.Save(f.save)
 	}
 	f.options.Workload = p
-	return p.Fits(f.options.SegmentSize)
+	return nil
 }
 
 func readWorkload(ctx context.Context, a *cli.App, f *trafficFlags) (p *workload.Profile, notes []string, err error) {

@@ -1,4 +1,4 @@
-package tune
+package system
 
 import (
 	"errors"
@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// countsReads reports whether the system counts the bytes that a process reads from devices.
-const countsReads = true
+// Linux reports whether the system has the counters, and can empty the page cache.
+const Linux = true
 
-// evict removes a file from the page cache, except for pages that are dirty or mapped.
-func evict(name string) error {
+// Evict removes a file from the page cache, except for pages that are dirty or mapped.
+func Evict(name string) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
@@ -24,26 +24,30 @@ func evict(name string) error {
 	return f.Close()
 }
 
-func readCounters(dir string) counters {
+// Read returns the counters. The path is a block device, or a file on one.
+func Read(path string) Counters {
 	const tick, block = 10 * time.Millisecond, 512
-	c := counters{at: time.Now()}
+	c := Counters{At: time.Now()}
 	var self unix.Rusage
 	var st unix.Stat_t
-	if errors.Join(unix.Getrusage(unix.RUSAGE_SELF, &self), unix.Stat(dir, &st)) != nil {
+	if errors.Join(unix.Getrusage(unix.RUSAGE_SELF, &self), unix.Stat(path, &st)) != nil {
 		return c
 	}
-	c.read = wide(self.Inblock) * block
+	c.Read, c.Own = wide(self.Inblock)*block, time.Duration(self.Utime.Nano()+self.Stime.Nano())
 	// Time in the kernel is left out of the others' share, because its threads write our pages.
 	if cpu := numbers("/proc/stat"); len(cpu) >= 8 {
 		for _, n := range cpu[:8] {
-			c.all += time.Duration(n) * tick
+			c.All += time.Duration(n) * tick
 		}
 		user, nice, stolen := cpu[0], cpu[1], cpu[7]
-		c.others = time.Duration(user+nice+stolen)*tick - time.Duration(self.Utime.Nano())
+		c.Others = time.Duration(user+nice+stolen)*tick - time.Duration(self.Utime.Nano())
 	}
 	dev := uint64(wide(st.Dev))
+	if st.Mode&unix.S_IFMT == unix.S_IFBLK {
+		dev = uint64(wide(st.Rdev))
+	}
 	if disk := numbers(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(dev), unix.Minor(dev))); len(disk) >= 10 {
-		c.diskBusy = time.Duration(disk[9]) * time.Millisecond
+		c.Written, c.DiskBusy = disk[6]*block, time.Duration(disk[9])*time.Millisecond
 	}
 	return c
 }
