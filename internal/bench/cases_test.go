@@ -53,6 +53,9 @@ func TestNoCaseWritesTheSameBytesTwice(t *testing.T) {
 	} {
 		t.Run(pattern, func(t *testing.T) {
 			o := small(t)
+			if pattern == "put" {
+				o = small(t, "queues=1")
+			}
 			runSteps(t, o, pattern, 10)
 			written := contents(t, o.Dirs[0], glob)
 			written = bytes.TrimRight(written, "\x00")
@@ -68,7 +71,7 @@ func TestPutsTakeTheUsersNumbersAndCountTheirSyncs(t *testing.T) {
 	o := small(t, "body=777", "queues=3", "keys=2", "segment-size=2MiB", "write=staged", "prealloc=off")
 	res := runSteps(t, o, "put", 21)
 	require.InDelta(t, 21, res.Syncs, 2)
-	require.Len(t, contents(t, o.Dirs[0], "commitlog/0*"), 2<<20)
+	require.Len(t, contents(t, o.Dirs[0], "commitlog/*00000000"), 2<<20)
 	s, err := rocketstore.Open(o.Dirs[0], nil)
 	require.NoError(t, err)
 	got, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "t1", QueueID: 2, Offset: 1})

@@ -120,7 +120,7 @@ func (f *family) variants(o *Options, onlyDefaults bool) ([]Case, error) {
 			name = "body"
 		}
 		p, ok := parameterNamed(name)
-		if !ok {
+		if !ok || defaults == "" { // the group "sync" is no parameter
 			for n := range cases {
 				cases[n].Name += "/" + part
 			}

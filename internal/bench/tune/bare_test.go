@@ -47,8 +47,8 @@ func reportPoints(b *testing.B, who string, points []Point) {
 		p99 = append(p99, p.P99.Seconds()*1000)
 		read = append(read, p.Consumed/1e6)
 	}
-	b.ReportMetric(median(p99), who+"-p99-ms")
-	b.ReportMetric(median(read), who+"-read-MB/s")
+	b.ReportMetric(Median(p99), who+"-p99-ms")
+	b.ReportMetric(Median(read), who+"-read-MB/s")
 }
 
 // runBare is rig.run without a store. Each put is one write to a file, which is synced as often as the log.
@@ -60,7 +60,7 @@ func (r *rig) runBare(ctx context.Context, p plan) (Point, error) {
 	synced := make(chan error)
 	go func() {
 		var err error
-		for tick := time.Tick(flushEvery); ; {
+		for tick := time.Tick(FlushEvery); ; {
 			select {
 			case <-tick:
 				err = errors.Join(err, f.Sync())

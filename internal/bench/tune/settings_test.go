@@ -85,7 +85,7 @@ func TestNoAdviceCostsDurability(t *testing.T) {
 	for g, s := range everyAdvice {
 		o := g.options(s)
 		require.Equal(t, g.Sync, o.Sync)
-		require.LessOrEqual(t, o.FlushEvery, flushEvery)
+		require.LessOrEqual(t, o.FlushEvery, FlushEvery)
 		require.False(t, o.Write == mappedfile.Staged && o.Sync == rocketstore.SyncInterval)
 	}
 }
