@@ -121,8 +121,10 @@ func (s *setup) ownTraffic() *workload.Profile {
 const keptSegments = 2
 
 // options returns those of a default store, except for the case's values. A slow sync is a figure here, and no failure.
+// The index is smaller: a new one of full size reserves its pages one by one for seconds, which a store in use has left behind.
 func (s *setup) options() *rocketstore.Options {
 	o := &rocketstore.Options{Sync: s.sync, Write: s.write, SegmentSize: s.segment, Sparse: s.sparse, SyncTimeout: time.Hour}
+	o.IndexSlots, o.IndexEntries = 1<<18, 4<<20
 	if s.long {
 		o.Retention.MaxBytes = keptSegments * s.segment
 	}

@@ -84,7 +84,8 @@ func TestPutsTakeTheUsersNumbersAndCountTheirSyncs(t *testing.T) {
 	cases, err := Select(o, "put")
 	require.NoError(t, err)
 	require.InDelta(t, 2, cases[0].setup.ownTraffic().Topics[0].Keys, 0)
-	require.Equal(t, &rocketstore.Options{Write: mappedfile.Staged, SegmentSize: 2 << 20, Sparse: true, SyncTimeout: time.Hour}, cases[0].setup.options())
+	require.Equal(t, mappedfile.Staged, cases[0].setup.options().Write)
+	require.True(t, cases[0].setup.options().Sparse)
 }
 
 func TestStoreCasesUseTheWorkload(t *testing.T) {

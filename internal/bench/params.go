@@ -21,16 +21,16 @@ type parameter struct {
 // parameters returns the one definition of the flags that "storectl bench" and "go test" share.
 func parameters() []parameter {
 	return []parameter{
-		{name: "body", usage: "`SIZES` of a message's body or of a request, such as 200,4KiB", least: 1, most: 4 << 20, isSize: true},
-		{name: "writers", usage: "`NUMBERS` of goroutines that put or read at once", least: 1, most: 4096},
-		{name: "queues", usage: "`NUMBERS` of queues that take the messages in turn", option: "MaxMapped", least: 1, most: 1_000_000},
-		{name: "keys", usage: "`NUMBERS` of keys in a message", option: "NoIndex", most: 100},
-		{name: "sync", usage: "sync `MODES`: group waits for the disk, interval does not", option: "Sync", choices: []string{"group", "interval"}},
-		{name: "write", usage: "`WAYS` of writing: auto, mapped, pwrite or staged", option: "Write", choices: []string{"auto", "mapped", "pwrite", "staged"}},
-		{name: "segment-size", usage: "`SIZES` of a segment or of a case's file, such as 64MiB,1GiB", option: "SegmentSize", least: 1 << 20, most: 1 << 40, isSize: true},
-		{name: "prealloc", usage: "`CHOICES` of preallocation: on, or off as with Options.Sparse", option: "Sparse", choices: []string{"on", "off"}},
-		{name: "pages", usage: "`NUMBERS` of pages of 4 KiB that the case sync writes at once", least: 1, most: 1 << 16},
-		{name: "iodepth", usage: "`NUMBERS` of requests that the cases device/how=aio keep in flight", least: 1, most: 1024},
+		{name: "body", usage: "`sizes` of a message's body or of a request, such as 200,4KiB", least: 1, most: 4 << 20, isSize: true},
+		{name: "writers", usage: "`numbers` of goroutines that put or read at once", least: 1, most: 4096},
+		{name: "queues", usage: "`numbers` of queues that take the messages in turn", option: "MaxMapped", least: 1, most: 1_000_000},
+		{name: "keys", usage: "`numbers` of keys in a message", option: "NoIndex", most: 100},
+		{name: "sync", usage: "sync `modes`: group waits for the disk, interval does not", option: "Sync", choices: []string{"group", "interval"}},
+		{name: "write", usage: "`ways` of writing: auto, mapped, pwrite or staged", option: "Write", choices: []string{"auto", "mapped", "pwrite", "staged"}},
+		{name: "segment-size", usage: "`sizes` of a segment or of a case's file, such as 64MiB,1GiB", option: "SegmentSize", least: 1 << 20, most: 1 << 40, isSize: true},
+		{name: "prealloc", usage: "`choices` of preallocation: on, or off as with Options.Sparse", option: "Sparse", choices: []string{"on", "off"}},
+		{name: "pages", usage: "`numbers` of pages of 4 KiB that the case sync writes at once", least: 1, most: 1 << 16},
+		{name: "iodepth", usage: "`numbers` of requests that the cases device/how=aio keep in flight", least: 1, most: 1024},
 	}
 }
 

@@ -31,7 +31,7 @@ type Result struct {
 
 	// In a comparison, Ratio is that of Rate to the first variant's. From two rounds on, the true ratio lies from Low to High.
 	Ratio, Low, High float64
-	Verdict          string // "equal" if that range holds 1, or else "faster" or "slower"
+	Verdict          string // "faster" or "slower"; or "equal" or "unclear" if that range holds 1
 	EqualTo          []int  // the earlier variants within the noise, counted from 1
 
 	Refused string   // why the case cannot run here; all figures are 0 then

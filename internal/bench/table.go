@@ -144,6 +144,9 @@ func verdictCells(x Result) []string {
 	case len(rows) > 0:
 		verdict += ", equal to " + strings.Join(rows, ",")
 	}
+	if x.High > 100*x.Low { // as with two rounds
+		return []string{digits(x.Ratio), "too wide", verdict}
+	}
 	return []string{digits(x.Ratio), digits(x.Low) + ".." + digits(x.High), verdict}
 }
 

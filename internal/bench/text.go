@@ -28,8 +28,9 @@ func (r *Report) WriteText(w io.Writer) error {
 	for _, a := range r.Answers {
 		fmt.Fprintf(&b, "\n%s\n  %s\n", a.Heading, strings.Join(a.Lines, "\n  "))
 	}
+	b.WriteString("\nMachine\n")
 	for _, h := range r.Hosts {
-		paragraph("Machine", h.String())
+		fmt.Fprintf(&b, "  %s\n", names.EscapeControls(h.String()))
 	}
 	for _, line := range r.timelines() {
 		fmt.Fprintf(&b, "\nIntervals of %s\n%v", names.EscapeControls(line.Name), line.table)

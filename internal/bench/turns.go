@@ -117,7 +117,7 @@ func (c *comparison) takeTurns(ctx context.Context, n int, trials []*trial) (err
 			}
 		}
 		waiting = slices.DeleteFunc(waiting, func(t *trial) bool { return t.round.took >= c.length || t.left <= 0 })
-		c.show(fmt.Sprintf("round %d of %d, %s", n, c.rounds, open[0].family.kind))
+		c.show(fmt.Sprintf("round %d of %d", n, c.rounds))
 	}
 	for _, t := range open {
 		if n == c.rounds && c.interval == 0 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
 
 // compareCases runs cases as a comparison does.
@@ -55,13 +56,14 @@ func noisyHost(t *testing.T, dir string, seed uint64, factor float64) (verdict s
 }
 
 func TestOnANoisyHostTheSameIsEqualAndAFifthSlowerIsFound(t *testing.T) {
+	runs := longtest.Size(2, 20)
 	dir, same, delayed := golden.TempDir(t), map[string]int{}, map[string]int{}
-	for seed := range uint64(20) {
+	for seed := range uint64(runs) {
 		same[noisyHost(t, dir, seed, 1)]++
 		delayed[noisyHost(t, dir, seed, 1.2)]++
 	}
-	require.GreaterOrEqual(t, same["equal"], 19)
-	require.Equal(t, map[string]int{"slower": 20}, delayed)
+	require.GreaterOrEqual(t, same["equal"], runs-runs/20)
+	require.Equal(t, map[string]int{"slower": runs}, delayed)
 }
 
 func TestNoiseAloneRarelyMakesADifferenceWithAnyNumberOfRounds(t *testing.T) {
@@ -80,6 +82,12 @@ func TestNoiseAloneRarelyMakesADifferenceWithAnyNumberOfRounds(t *testing.T) {
 		}
 		require.InDelta(t, 20, differ, 14, rounds)
 	}
+}
+
+func TestALargeDifferenceInTooFewRoundsIsNotCalledEqual(t *testing.T) {
+	all := []Result{{Rate: 100, Rates: []float64{90, 110}}, {Rate: 900, Rates: []float64{1200, 600}}}
+	compare(all)
+	require.Equal(t, []string{"9.00", "too wide", "unclear"}, verdictCells(all[1]))
 }
 
 // BenchmarkVerdicts compares real puts with themselves, and with puts whose syncs take a fifth longer. It reports the share of

@@ -10,6 +10,9 @@ import (
 // leastNoise is the smallest difference that counts, however steady it is. Two folders on one disk can differ by as much.
 const leastNoise = 0.03
 
+// mostEqual is the largest ratio that is still called equal. Beyond it, the rounds were only too few or too noisy.
+const mostEqual = 2
+
 // ratioRange returns the range that holds the true ratio of two variants with a confidence of 99 %. Both have a rate for each of at
 // least two rounds.
 //
@@ -48,6 +51,8 @@ func compare(all []Result) {
 				verdict = "faster"
 			case high < 1:
 				verdict = "slower"
+			case max(r.Rate/all[j].Rate, all[j].Rate/r.Rate) > mostEqual:
+				verdict = "unclear"
 			default:
 				r.EqualTo = append(r.EqualTo, j+1)
 			}
