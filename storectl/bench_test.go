@@ -157,7 +157,7 @@ func TestBenchReportsALongRunInEachFormat(t *testing.T) {
 	dir := golden.TempDir(t)
 	page, table := filepath.Join(dir, "page.html"), filepath.Join(dir, "table.csv")
 	args := []string{dir, "--for", "20ms", "--case", "pread/order=tail"}
-	require.Regexp(t, `(?s)Intervals of read/how=pread\S+\n +second .* #{20} .*\nOver time\n`, benchOutput(t, args...))
+	require.Regexp(t, `(?s)Intervals of read/how=pread\S+\n *second .* #{20} .*\nOver time\n`, benchOutput(t, args...))
 	intervals := strings.Count(benchOutput(t, append(args, "--json", "--html", page, "--csv", table)...), `{"interval":{`)
 	require.Positive(t, intervals)
 	rows, err := os.ReadFile(table)

@@ -172,7 +172,7 @@ func TestPatternsAndListsChooseVariants(t *testing.T) {
 	for want, words := range map[string][]string{
 		"store/op=put/sync=group/body=1024/writers=1 Sync":                                                       {"put"},
 		"store/op=put/sync=interval/body=1024/writers=16 Sync":                                                   {"put/sync=interval/.*=16"},
-		"device/how=aio/op=read/size=4096/iodepth=2 none: the disk's limit":                                      {"aio/op=read", "iodepth=2", "body=4KiB"},
+		"device/how=aio/op=read/size=4096/iodepth=2 none (bare disk)":                                      {"aio/op=read", "iodepth=2", "body=4KiB"},
 		"sync/write=pwrite/pages=1/segment-size=1MiB SegmentSize,sync/write=pwrite/pages=1/segment-size=1GiB SegmentSize": {"sync", "segment-size=1MiB,1GiB"},
 	} {
 		cases, err := Select(small(t, words[1:]...), words[0])

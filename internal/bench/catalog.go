@@ -25,7 +25,7 @@ func families() []family {
 		log     = "segment-size=1GiB/prealloc=on"
 		file    = "segment-size=64MiB"
 		traffic = "queues=64/keys=1/"
-		limit   = "none: the disk's limit"
+		limit   = "none (bare disk)"
 	)
 	all := []family{
 		{"put", "store/op=put/sync=group,interval/body=1024/writers=1,16,256", traffic + "write=auto/" + log, "Sync", 0, openPuts},

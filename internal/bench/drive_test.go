@@ -73,7 +73,7 @@ func TestFiguresAreDerivedAndUnknownOnesAreNotZeroInAnyFormat(t *testing.T) {
 
 	var table, csv, html strings.Builder
 	require.NoError(t, errors.Join(r.WriteText(&table), r.WriteCSV(&csv), r.WriteHTML(&html)))
-	require.Regexp(t, `max +cpu/op +syncs/s +ops/sync +written\na +50 +- +- +1ms( +-){7}\nb +50 +- +5.00( +-){3} +1ms +10µs +10.0 +5.00 +3.00\n`, table.String())
+	require.Regexp(t, `max +cpu/op +syncs/s +ops/sync +written\na +50.0 +- +- +1ms( +-){7}\nb +50.0 +- +5.00( +-){3} +1ms +10µs +10.0 +5.00 +3.00\n`, table.String())
 	require.Regexp(t, `\na,+50,1,50,+1000000,+\nb,+100,2,50,+5000000,+1000000,10000,10,5,3\n`, csv.String())
 	require.Regexp(t, `(?s)"p50">1ms<.*"p99">-<.*"syncs/s">-<.*"syncs/s">10.0<`, html.String())
 }

@@ -71,7 +71,7 @@ func Figures() []Figure {
 	return []Figure{
 		{"ops", "", "", func(r Result) float64 { return float64(r.Ops) }, nil},
 		{"seconds", "", "", func(r Result) float64 { return r.Seconds }, nil},
-		{"rate", "ops/s", "", rateOf, func(x float64) string { return fmt.Sprintf("%.0f", x) }},
+		{"rate", "ops/s", "", rateOf, digits},
 		{"spread", "spread", "", func(r Result) float64 { return spread(r.Rates) }, func(x float64) string { return fmt.Sprintf("±%.0f%%", 100*x) }},
 		{"ratio", "", "", func(r Result) float64 { return positive(r.Ratio) }, nil},
 		{"ratioLow", "", "", func(r Result) float64 { return positive(r.Low) }, nil},
