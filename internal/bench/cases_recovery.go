@@ -28,7 +28,9 @@ func recovers(stop string) opener {
 }
 
 func openRecovery(ctx context.Context, s *setup, gone []string, end func(*rocketstore.Store) error) (*Run, error) {
-	store, err := rocketstore.Open(s.dir, s.options())
+	o := s.options()
+	o.IndexSlots = 1 << 12 // opening searches the slots of an unusual index, which would take longer than the rest
+	store, err := rocketstore.Open(s.dir, o)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +44,7 @@ func openRecovery(ctx context.Context, s *setup, gone []string, end func(*rocket
 				return err
 			}
 		}
-		store, err := rocketstore.Open(s.dir, s.options())
+		store, err := rocketstore.Open(s.dir, o)
 		if err != nil {
 			return err
 		}
