@@ -40,16 +40,6 @@ func TestTimesKnowTheirPercentiles(t *testing.T) {
 	require.Zero(t, none.At(0.5))
 }
 
-func TestTimesKnowTheShareOfLongSteps(t *testing.T) {
-	var times histogram.Times
-	require.Zero(t, times.Above(0))
-	for range 3000 {
-		times.Add(time.Microsecond)
-	}
-	times.Add(time.Millisecond)
-	require.InDelta(t, 0.25, times.Above(200*time.Microsecond), 0.01)
-}
-
 // The same workload fills two stores alike, and each key is found.
 func TestWorkloadIsTheSameEachTime(t *testing.T) {
 	w := bench.Workload{Body: 100}

@@ -117,7 +117,7 @@ func group(b *testing.B, name string) {
 			}
 			require.NoError(b, err)
 			ramp(b, run, long)
-			last = driveFor(b, run, long)
+			last = drive(b, run, long)
 		})
 		last.Case = c
 		results[c.Dir] = append(results[c.Dir], last)
@@ -145,14 +145,8 @@ func ramp(b *testing.B, run *bench.Run, long time.Duration) {
 	}
 }
 
-// drive runs b.N steps, reports their figures and closes the run.
-func drive(b *testing.B, run *bench.Run) {
-	b.Helper()
-	driveFor(b, run, 0)
-}
-
-// driveFor is like drive, but runs for a time unless that is 0.
-func driveFor(b *testing.B, run *bench.Run, long time.Duration) bench.Result {
+// drive runs b.N steps, and goes on for a time unless that is 0. It reports the figures and closes the run.
+func drive(b *testing.B, run *bench.Run, long time.Duration) bench.Result {
 	b.Helper()
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -161,6 +155,7 @@ func driveFor(b *testing.B, run *bench.Run, long time.Duration) bench.Result {
 	b.StopTimer()
 	require.NoError(b, errors.Join(err, run.Close()))
 	b.N = int(res.Ops / max(run.Ops, 1)) //nolint:staticcheck // a case may run for a time, and package testing divides by b.N
+
 	b.ReportMetric(res.Seconds*1e9/float64(b.N), "ns/op") // without the last sync
 	if res.Bytes > 0 {
 		b.ReportMetric(res.Rate*float64(res.Bytes)/1e6, "MB/s")
@@ -168,7 +163,6 @@ func driveFor(b *testing.B, run *bench.Run, long time.Duration) bench.Result {
 	if run.Ops > 1 {
 		b.ReportMetric(res.Seconds*1e9/float64(res.Ops), "ns/each")
 	}
-	b.ReportMetric(100*res.Stalled, "%stalled")
 	for _, f := range bench.Figures() {
 		if x := f.Of(res); f.Unit != "" && !math.IsNaN(x) {
 			b.ReportMetric(x, f.Unit)

@@ -49,15 +49,15 @@ func TestBenchRefusesBadTraffic(t *testing.T) {
 	p.Topics[0].Bodies[0].Bytes = 2 << 20
 	require.NoError(t, p.Save(file))
 	for want, args := range map[string][]string{
-		"give only one":          {dir, "--like", store, "--workload", file},
+		"give only one":           {dir, "--like", store, "--workload", file},
 		"--body and the workload": {dir, "--like", store, "--body", "200"},
-		"--like is empty":        {dir, "--like", ""},
-		"add --like":             {dir, "--commitlog", dir},
-		"choose another name":    {dir, "--save-workload", file},
-		"name another directory": {filepath.Join(store, "commitlog"), "--like", store},
-		"which is in the store":  {dir, "--like", store, "--commitlog", dir},
-		"--html needs":           {dir, "--html", filepath.Join(dir, "no", "page.html")},
-		"raise the segment size": {dir, "--workload", file, "--segment-size", "1048576"},
+		"--like is empty":         {dir, "--like", ""},
+		"add --like":              {dir, "--commitlog", dir},
+		"choose another name":     {dir, "--save-workload", file},
+		"name another directory":  {filepath.Join(store, "commitlog"), "--like", store},
+		"which is in the store":   {dir, "--like", store, "--commitlog", dir},
+		"--html needs":            {dir, "--html", filepath.Join(dir, "no", "page.html")},
+		"raise the segment size":  {dir, "--workload", file, "--segment-size", "1048576"},
 	} {
 		var out bytes.Buffer
 		require.Equal(t, cli.StatusTrouble, run(t.Context(), append([]string{"bench"}, args...), &out, &out), args)

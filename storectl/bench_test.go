@@ -28,10 +28,10 @@ func TestBenchMeasuresAndAdvises(t *testing.T) {
 	require.Regexp(t, `(?s)^\{"remark".*this takes about.*\{"began".*"host".*\{"warning":"no advice, because`, errOut.String())
 	require.Regexp(t, `^\{"answer":\{"heading":"Durable puts"`, out.String())
 	require.Equal(t, strings.Count(benchOutput(t, "--list", "--all"), "\n"), strings.Count(out.String(), `"name":`))
-	require.NotContains(t, out.String(), `{"advice"`, "from runs this short")
 	var last struct{ Tuning *tune.Result }
 	require.NoError(t, json.Unmarshal([]byte(out.String()[strings.Index(out.String(), `{"tuning"`):]), &last))
 	tuning := last.Tuning
+	require.False(t, tuning.Judged, "from runs this short")
 	require.NotEmpty(t, tuning.Points)
 	require.Zero(t, tuning.MaxRate)
 	require.Equal(t, 2, tuning.Consumers)
@@ -90,13 +90,13 @@ func TestBenchNamesWhatItRefuses(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--case device --case nosuch": "`nosuch` matches no case",
 		"--list --case nosuch":        "`nosuch` matches no case",
-		"--case put --p99 1ms": "--p99 belongs to the default run",
-		"--writers 1,2 --rate 5": "--rate belongs to the default run",
-		"--sync grup": `"grup" is not one of group, interval`,
-		"--repeat 0": "--repeat is 0",
-		"--pages 4": "no chosen case takes --pages",
-		"nowhere": "nowhere",
-		"--for 1s --repeat 2": "does not go with --repeat",
+		"--case put --p99 1ms":        "--p99 belongs to the default run",
+		"--writers 1,2 --rate 5":      "--rate belongs to the default run",
+		"--sync grup":                 `"grup" is not one of group, interval`,
+		"--repeat 0":                  "--repeat is 0",
+		"--pages 4":                   "no chosen case takes --pages",
+		"nowhere":                     "nowhere",
+		"--for 1s --repeat 2":         "does not go with --repeat",
 		"--for 1s --each 1s":          "does not go with --each",
 		"--for 0s":                    "--for is 0s",
 		"--for 1s --interval 1s":      "from 10ms to 500ms",

@@ -81,7 +81,7 @@ func settled(ctx context.Context, s *rocketstore.Store) error {
 }
 
 // createQueues puts a message into each queue, so that a short run does not measure the creation of files. If time runs
-// out, it reduces the profile to the queues that exist, up to 64 at a time for each topic, and returns a remark on that.
+// out, it reduces the profile to the queues that exist, at least 64 of each topic, and returns a remark on that.
 func createQueues(ctx context.Context, s *rocketstore.Store, p *workload.Profile, inTime func() bool) (remark string, err error) {
 	var m message.Message
 	wanted, created, rounds := 0, 0, 0

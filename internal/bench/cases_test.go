@@ -170,9 +170,9 @@ func TestEachCaseRunsWithEachValue(t *testing.T) {
 
 func TestPatternsAndListsChooseVariants(t *testing.T) {
 	for want, words := range map[string][]string{
-		"store/op=put/sync=group/body=1024/writers=1 Sync":                                                       {"put"},
-		"store/op=put/sync=interval/body=1024/writers=16 Sync":                                                   {"put/sync=interval/.*=16"},
-		"device/how=aio/op=read/size=4096/iodepth=2 none (bare disk)":                                      {"aio/op=read", "iodepth=2", "body=4KiB"},
+		"store/op=put/sync=group/body=1024/writers=1 Sync":                                                                {"put"},
+		"store/op=put/sync=interval/body=1024/writers=16 Sync":                                                            {"put/sync=interval/.*=16"},
+		"device/how=aio/op=read/size=4096/iodepth=2 none (bare disk)":                                                     {"aio/op=read", "iodepth=2", "body=4KiB"},
 		"sync/write=pwrite/pages=1/segment-size=1MiB SegmentSize,sync/write=pwrite/pages=1/segment-size=1GiB SegmentSize": {"sync", "segment-size=1MiB,1GiB"},
 	} {
 		cases, err := Select(small(t, words[1:]...), words[0])
@@ -185,11 +185,11 @@ func TestPatternsAndListsChooseVariants(t *testing.T) {
 	}
 	for want, words := range map[string][]string{
 		"`putt` matches no case: give one of put, transaction": {"putt"},
-		"`` matches no case":                                   {""},
-		"`(` is not a regular expression":                      {"("},
-		"no chosen case takes --queues":                        {"read", "queues=2"},
-		"raise the segment size":                               {"put", "body=1MiB"},
-		"more than 256 variants":                               {"put", "writers=1" + strings.Repeat(",1", 256)},
+		"`` matches no case":              {""},
+		"`(` is not a regular expression": {"("},
+		"no chosen case takes --queues":   {"read", "queues=2"},
+		"raise the segment size":          {"put", "body=1MiB"},
+		"more than 256 variants":          {"put", "writers=1" + strings.Repeat(",1", 256)},
 	} {
 		_, err := Select(small(t, words[1:]...), words[0])
 		require.ErrorContains(t, err, want)

@@ -22,7 +22,6 @@ type Report struct {
 	Intervals []Result
 	// Tuning is nil after [Runner.Measure], or if the run ended early.
 	Tuning *tune.Result
-	Advice []Advice // empty if the figures cannot carry any
 	// Warnings say which figures not to trust, and why.
 	Warnings []string
 }

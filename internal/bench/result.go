@@ -23,7 +23,6 @@ type Result struct {
 	Bytes   int64     // of one operation; 0 if a byte rate makes no sense
 	// The times of a step. A percentile is 0 if there were too few steps: P50 needs 10, P99 200, and P999 2,000.
 	P50, P99, P999, Max time.Duration
-	Stalled             float64       // share of the time in steps longer than 200 µs
 	CPU                 time.Duration // of the whole process; 0 if unknown
 	Written             int64         // bytes that the device got meanwhile; 0 if unknown
 	Syncs               int64         // in the cases of a store, those of its log
@@ -38,13 +37,10 @@ type Result struct {
 	Notes   []string // how the case was reduced, or why a figure is missing
 }
 
-// stall is the limit of [Result].Stalled.
-const stall = 200 * time.Microsecond
-
 func (r *Run) result(t *tally) Result {
 	steps := &t.times
 	res := Result{
-		Ops: steps.Count() * max(r.Ops, 1), Seconds: t.took.Seconds(), Bytes: r.Bytes, Stalled: steps.Above(stall),
+		Ops: steps.Count() * max(r.Ops, 1), Seconds: t.took.Seconds(), Bytes: r.Bytes,
 		P50: steps.Percentile(0.5), P99: steps.Percentile(0.99), P999: steps.Percentile(0.999), Max: steps.Max(),
 		CPU: t.cpu, Written: t.written, Syncs: t.syncs, SyncsCounted: r.Syncs != nil,
 	}

@@ -164,15 +164,15 @@ func (t table) String() string {
 	}
 	var b strings.Builder
 	for _, row := range t.Rows {
-		text := ""
+		var cells []string
 		for i, cell := range row {
 			width := widths[i]
 			if isText(t.Rows[0][i]) {
 				width = -width
 			}
-			text += fmt.Sprintf("%*s  ", width, names.EscapeControls(cell))
+			cells = append(cells, fmt.Sprintf("%*s", width, names.EscapeControls(cell)))
 		}
-		b.WriteString(strings.TrimRight(text, " ") + "\n")
+		b.WriteString(strings.TrimRight(strings.Join(cells, "  "), " ") + "\n")
 	}
 	return b.String()
 }

@@ -19,13 +19,6 @@ type Answer struct {
 	Lines   []string `json:"lines"`
 }
 
-// Advice is a recommended value for one setting.
-type Advice struct {
-	Setting string `json:"setting"` // a field of rocketstore.Options
-	Value   string `json:"value"`   // in Go
-	Why     string `json:"why"`     // the figures behind it, and the rule by which they were judged
-}
-
 // Tunes reports whether the options fit [Runner.Run]. The tuning has one folder and one traffic, and chooses the way of writing itself.
 func (o *Options) Tunes() bool {
 	return !o.Compares() && !slices.ContainsFunc([]string{"write", "prealloc", "pages", "iodepth"}, func(name string) bool { return o.Values[name] != nil })
@@ -76,7 +69,7 @@ func (r *Runner) Run(ctx context.Context, o *Options, fullTable bool) (*Report, 
 	}
 	tuning, err := tune.Run(ctx, config)
 	if err == nil {
-		rep.addTuning(tuning)
+		rep.Tuning, rep.Warnings = tuning, append(rep.Warnings, tuning.Warnings...)
 	}
 	return rep, err
 }
@@ -135,16 +128,4 @@ func (r *Report) answer() {
 		fmt.Sprintf("The risk: a power cut or a crash of the kernel loses the acknowledged puts of the last %v,", tune.FlushEvery),
 		"or more while the disk is behind. A killed process loses none.")
 	r.Answers = []Answer{durable, loose}
-}
-
-func (r *Report) addTuning(t *tune.Result) {
-	r.Tuning, r.Warnings = t, append(r.Warnings, t.Warnings...)
-	if !t.Judged {
-		return
-	}
-	why := "Durability is your choice, by --sync (-bench.sync): here " + t.Policy.Price + "."
-	r.Advice = []Advice{{Setting: t.Policy.Field, Value: t.Policy.Value, Why: why}}
-	if s := t.Advised; s.Field != "" {
-		r.Advice = append(r.Advice, Advice{Setting: s.Field, Value: s.Value, Why: t.Verdict})
-	}
 }

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/rocketstore/rocketstore/internal/bench/tune"
 )
 
 func TestBenchstatSkipsTheDefaultRun(t *testing.T) {
@@ -50,11 +48,4 @@ func TestLittleRoomGivesSmallerSegmentsOrARefusal(t *testing.T) {
 
 	_, err = room{"/mnt", 10 << 20}.forLogs(cases)
 	require.ErrorContains(t, err, "/mnt has 10 MiB free, but the bench needs 32 MiB")
-}
-
-func TestAdviceKeepsTheDurability(t *testing.T) {
-	var r Report
-	r.addTuning(&tune.Result{Judged: true, Policy: tune.Setting{Field: "Sync", Value: "rocketstore.SyncGroup"}})
-	require.Len(t, r.Advice, 1)
-	require.Equal(t, "rocketstore.SyncGroup", r.Advice[0].Value)
 }

@@ -97,16 +97,3 @@ func (d Nullable) MarshalJSON() ([]byte, error) {
 	}
 	return strconv.AppendInt(nil, int64(d), 10), nil
 }
-
-// Above returns the share of all counted time that was spent in durations longer than limit, from 0 to 1.
-func (t *Times) Above(limit time.Duration) float64 {
-	var all, long float64
-	for i, n := range t.counts {
-		spent := float64(n) * float64(least(i))
-		all += spent
-		if time.Duration(least(i)) > limit {
-			long += spent
-		}
-	}
-	return long / max(all, 1)
-}

@@ -95,7 +95,9 @@ func (c Config) extra() (share float64) {
 }
 
 // Length returns about how long [Run] takes.
-func (c Config) Length() time.Duration { return time.Duration(totalUnits * (1 + c.extra()) * float64(c.Unit)) }
+func (c Config) Length() time.Duration {
+	return time.Duration(totalUnits * (1 + c.extra()) * float64(c.Unit))
+}
 
 // Result is the outcome of [Run].
 type Result struct {

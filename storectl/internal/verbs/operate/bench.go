@@ -51,8 +51,8 @@ DIR must exist. The bench writes to temporary folders in DIR and removes them af
 stands for a figure that was not counted, or for a percentile from too few samples.
 
 With --json each variant is one object, with dir, body, writers, sync, rate and more. Times are in
-ns, or null. --for adds {"interval":{…}}, and the default run {"answer":{…}}, {"advice":{…}} and
-{"tuning":{…}}. Hosts and warnings go to standard error.`,
+ns, or null. --for adds {"interval":{…}}, and the default run {"answer":{…}} and {"tuning":{…}}.
+Hosts and warnings go to standard error.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if f.list {
 				return nil

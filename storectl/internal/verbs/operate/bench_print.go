@@ -66,7 +66,6 @@ func benchReport(a *cli.App, r *bench.Report) error {
 	for _, x := range r.Results {
 		errs = append(errs, a.Line(x))
 	}
-	errs = append(errs, jsonLines(a, "advice", r.Advice))
 	if r.Tuning != nil {
 		errs = append(errs, a.Line(map[string]any{"tuning": r.Tuning}))
 	}
