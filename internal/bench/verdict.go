@@ -11,7 +11,7 @@ import (
 const leastNoise = 0.03
 
 // mostEqual is the largest ratio that is still called equal. Beyond it, the rounds were only too few or too noisy.
-const mostEqual = 2
+const mostEqual = 1.5
 
 // ratioRange returns the range that holds the true ratio of two variants with a confidence of 99 %. Both have a rate for each of at
 // least two rounds.
