@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -178,6 +180,31 @@ func TestNoBarLeadsOutOfTheTimeRange(t *testing.T) {
 		times := partsOfPage(v.get("/messages?q=@&since=2027-01-15T08:09:59.99Z&until="+until), `data-until="([^"]*)"`)
 		require.Equal(t, until, times[len(times)-1])
 		require.Equal(t, since, partsOfPage(v.get("/messages?since="+since), `data-since="([^"]*)"`)[0])
+	}
+}
+
+func TestTheRangeOfRecordsStaysInTheFormAndInTheCommand(t *testing.T) {
+	t.Parallel()
+	v := visitStore(t, servedStore(t, func(_ *rocketstore.Store, put func(*message.Message, ...string)) {
+		for range 200 {
+			put(&message.Message{Topic: "T"})
+		}
+	}))
+	end := v.partsOfList(v.get("/records"), `class="open" href="[^"]*offset=(\d+)"`)[150]
+	page := v.get("/records?to=" + end)
+	require.Len(t, v.partsOfList(page, `(class="open")`), 150)
+	require.Equal(t, 150, strings.Count(v.run(page, "--json"), "\n"))
+	require.Equal(t, []string{end}, partsOfPage(page, `name="to" [^>]*value="(\d*)"`))
+}
+
+func TestAListRefusesAFilterThatItDoesNotHave(t *testing.T) {
+	t.Parallel()
+	v := visitStore(t, reporttest.BadDayStore(t))
+	for target, name := range map[string]string{"/messages?group=a": "group", "/messages?topik=T": "topik", "/pending?q=a": "q", "/live?behind=a": "behind"} {
+		w := httptest.NewRecorder()
+		v.server.ServeHTTP(w, httptest.NewRequest(http.MethodGet, reporttest.Address(v.server, target), nil))
+		require.Equal(t, http.StatusBadRequest, w.Code, target)
+		require.Contains(t, w.Body.String(), name+": this list has no such parameter")
 	}
 }
 

@@ -2,7 +2,6 @@ package browser
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,10 +40,9 @@ type recordRow struct {
 
 // recordList is the content of the list.
 type recordList struct {
-	From     int64
+	From, To int64
 	Topic    string
 	Rows     []recordRow
-	Next     int64
 	NextLink string
 }
 
@@ -58,7 +56,7 @@ func (s *Server) records(r *http.Request) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := recordList{From: from, Topic: r.URL.Query().Get("topic")}
+	list := recordList{From: from, To: to, Topic: r.URL.Query().Get("topic")}
 	var spec selection.Spec
 	if list.Topic != "" {
 		spec.Topics = []string{names.Parse(list.Topic)}
@@ -80,8 +78,7 @@ func (s *Server) records(r *http.Request) (*View, error) {
 			begun = rec.PhysicalOffset
 		}
 		if len(list.Rows) == pageRows || rec.PhysicalOffset-begun > pageBytes {
-			list.Next = rec.PhysicalOffset
-			list.NextLink = page.Changed("/records", r.URL.Query(), "from", list.Next)
+			list.NextLink = page.Changed("/records", r.URL.Query(), "from", rec.PhysicalOffset)
 			break
 		}
 		if find.Match(s.dir, &chosen.Filter, &rec) {
@@ -95,7 +92,7 @@ func (s *Server) records(r *http.Request) (*View, error) {
 			})
 		}
 	}
-	spec.From, spec.To = from, cmp.Or(list.Next, to)
+	spec.From, spec.To = from, to
 	return &View{Title: "Records", template: "records", content: list, damage: met, commands: []Command{s.Command("cat", spec.Args())}}, nil
 }
 

@@ -87,6 +87,7 @@ func parseForm(path string, given url.Values, bodies *body.Decoder, now time.Tim
 	if given.Has("keys-from") {
 		f.check("keys-from", errors.New(`the server reads no files outside the store: paste the list into "Keys"`))
 	}
+	f.refuseUnknown(given)
 	understood := map[string]string{}
 	for name, ms := range map[string]int64{"since": spec.Since, "until": spec.Until, "stuck-at": f.stuckAt} {
 		if ms != 0 {
@@ -115,6 +116,18 @@ func (f *form) keep(name string, texts []string) []string {
 		}
 	}
 	return f.values[name]
+}
+
+// positions are the parameters that choose a page of a list.
+var positions = []string{"after", "resume", "found", "from"}
+
+// refuseUnknown keeps a misspelt filter from choosing everything.
+func (f *form) refuseUnknown(given url.Values) {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if strings.TrimSpace(given.Get(name)) != "" && !f.values.Has(name) && !slices.Contains(positions, name) {
+			f.check(name, errors.New("this list has no such parameter: correct it, or leave it out"))
+		}
+	}
 }
 
 // refuseIgnored is for a download, where nobody would see that an empty or misspelt parameter has chosen everything.
