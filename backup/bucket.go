@@ -15,7 +15,7 @@ import (
 // An optional String method returns the bucket's URL for logs and records, without credentials.
 type Bucket interface {
 	// Put stores an object, whole or not at all. It is durable when Put returns nil. Put does not keep data.
-	// It replaces an object of the same name.
+	// A backup writes each name once, so Put may refuse a name that exists.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns exactly n bytes from position at, or all the rest if n is negative. The caller owns them.
 	// The error matches fs.ErrNotExist for a missing object. An object that ends too early is an error too.

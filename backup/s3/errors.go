@@ -137,10 +137,10 @@ func (s *service) refusalOf(verb string, answer minio.ErrorResponse, retryAfter 
 }
 
 func (s *service) expired(text string) *refusal {
-	if !s.keys.renewed {
+	if s.keys.renew == nil {
 		return &refusal{text + ": the temporary keys have expired; keys in AWS_SHARED_CREDENTIALS_FILE can be renewed without a restart", fs.ErrPermission}
 	}
-	s.keys.Expire()
+	s.keys.renew()
 	return &refusal{text + ": " + s.keys.name + " have expired", nil}
 }
 

@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/rocketstore/rocketstore/internal/text/textfile"
 )
 
 // keys sign the requests.
 type keys struct {
 	*credentials.Credentials
-	name    string // for errors
-	renewed bool   // expired keys are replaced without a restart
+	name  string // for errors
+	renew func() // makes the next request fetch new keys; nil if only a restart brings those
 }
 
 func (o *Options) keys() (*keys, error) {
@@ -46,20 +48,13 @@ func (o *Options) keys() (*keys, error) {
 	return &keys{Credentials: credentials.NewStaticV4(access, secret, token), name: "the credentials"}, nil
 }
 
-// keysOfFile returns keys that are read for each request, because the client counts keys without an expiry as expired.
 func keysOfFile(path string) (*keys, error) {
-	if _, err := os.ReadFile(path); err != nil {
+	if _, err := textfile.Read(path, maxKeyText); err != nil {
 		return nil, fmt.Errorf("the S3 credentials file: %w", err)
 	}
-	profile := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
-	explain := func(err error) string {
-		if unread, ok := errors.AsType[*fs.PathError](err); ok {
-			return fmt.Sprintf("the credentials file gives no keys: %v", unread)
-		}
-		return fmt.Sprintf("%s gives no keys: want [%s] with aws_access_key_id and aws_secret_access_key, or a credential_process that works", path, profile)
-	}
-	from := &credentials.FileAWSCredentials{Filename: path, Profile: profile}
-	return &keys{credentials.New(provider{from, explain}), "the keys in " + path, true}, nil
+	from := &keyFile{path: path, profile: cmp.Or(os.Getenv("AWS_PROFILE"), "default")}
+	explain := func(err error) string { return fmt.Sprintf("%s gives no keys: %v", path, err) }
+	return &keys{credentials.New(provider{from, explain}), "the keys in " + path, func() { from.refused.Store(true) }}, nil
 }
 
 func keysOfRole() *keys {
@@ -75,7 +70,8 @@ func keysOfRole() *keys {
 		return fmt.Sprintf("%s gives no keys: %s; check that this machine or pod has a role of Amazon's kind, or use a credentials file", role, cause)
 	}
 	from := &credentials.IAM{Client: &http.Client{Timeout: 10 * time.Second}}
-	return &keys{credentials.New(provider{from, explain}), "the keys of " + role, true}
+	fetched := credentials.New(provider{from, explain})
+	return &keys{fetched, "the keys of " + role, fetched.Expire}
 }
 
 // provider replaces the errors of a source of keys. They may quote a secret, and would be taken for those of the endpoint.
@@ -86,7 +82,9 @@ type provider struct {
 }
 
 func (p provider) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
-	v, err := p.Provider.RetrieveWithCredContext(c)
+	own := *c
+	own.Context = exchangeOf(c.Context).call // the client hides the end of the request, but makes the next ones wait under a lock
+	v, err := p.Provider.RetrieveWithCredContext(&own)
 	if err != nil || v.AccessKeyID == "" || v.SecretAccessKey == "" { // the client would send an unsigned request
 		return credentials.Value{}, &refusal{p.explain(err), nil}
 	}

@@ -72,7 +72,7 @@ func TestOnlyPutsAskForEncryptionAndTheClaimHasNoClass(t *testing.T) {
 		w := newWire(t)
 		o.StorageClass = "STANDARD_IA"
 		b := w.open(t, o)
-		require.NoError(t, b.Put(t.Context(), bucket.ClaimName, []byte("x")))
+		require.NoError(t, b.Put(t.Context(), bucket.ClaimName(1, 1, 1), []byte("x")))
 		require.NoError(t, b.Put(t.Context(), "a", []byte("x"))) // this one is read back
 		require.Equal(t, []string{want[0], want[0], ""}, w.sent("X-Amz-Server-Side-Encryption"))
 		require.Equal(t, []string{want[1], want[1], ""}, w.sent("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"))

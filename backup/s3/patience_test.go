@@ -270,7 +270,7 @@ func TestASuccessThatDoesNotFitTheRequestIsAnError(t *testing.T) {
 		require.ErrorContains(t, err, "does not fit the request")
 		_, err = b.Get(t.Context(), "a", 0, -1)
 		require.ErrorContains(t, err, "does not fit the request")
-		require.ErrorContains(t, b.Put(t.Context(), bucket.ClaimName, nil), "does not fit the request")
+		require.ErrorContains(t, b.Put(t.Context(), bucket.ClaimName(1, 1, 1), nil), "does not fit the request")
 	}
 }
 

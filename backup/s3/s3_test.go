@@ -113,11 +113,9 @@ func TestAllBucketsKeepOneContract(t *testing.T) {
 				require.ElementsMatch(t, want, got)
 			}
 			lists("")
-			require.NoError(t, b.Put(ctx, "log/ab", []byte("is replaced")))
-			for range 2 {
-				require.NoError(t, b.Put(ctx, "log/ab", []byte("01234")))
-				require.NoError(t, b.Put(ctx, "file/empty", nil))
-			}
+			require.NoError(t, b.Put(ctx, "log/ab", []byte("01234")))
+			require.NoError(t, b.Put(ctx, "file/empty", nil))
+			lists("lo", backup.Object{Name: "log/ab", Size: 5})
 			lists("log/a", backup.Object{Name: "log/ab", Size: 5})
 			for r, want := range map[[2]int64]string{{0, -1}: "01234", {0, 1}: "0", {1, 4}: "1234", {3, -1}: "34", {5, -1}: "", {2, 0}: ""} {
 				got, err := b.Get(ctx, "log/ab", r[0], r[1])

@@ -40,12 +40,13 @@ func (s *service) Put(ctx context.Context, name string, data []byte) error {
 	}
 	ctx = watch(ctx, func() {})
 	o := minio.PutObjectOptions{ServerSideEncryption: s.encryption, DisableContentSha256: true} // else it sends chunks
-	if name != bucket.ClaimName {
+	shortLived := bucket.IsClaim(name)                                                          // a class would bill it for weeks, and another writer may delete it at any moment
+	if !shortLived {
 		o.StorageClass = s.class
 	}
 	sum := md5.Sum(data)
 	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)), base64.StdEncoding.EncodeToString(sum[:]), "", o)
-	if err != nil || s.proven.Load() || name == bucket.ClaimName { // another writer may replace the claim at any moment
+	if err != nil || s.proven.Load() || shortLived {
 		return s.explain(ctx, "put", name, err)
 	}
 	if err = s.readBack(ctx, name, sum[:]); errors.Is(err, errAltered) { // a later run would trust its name

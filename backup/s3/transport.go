@@ -18,6 +18,7 @@ import (
 
 // exchange carries what the client does not pass on between a call and its HTTP requests. They run in turn.
 type exchange struct {
+	call       context.Context
 	alive      func()        // is called whenever bytes of an answer arrive
 	retryAfter time.Duration // of the latest answer
 	page       string        // the query of the latest page of a listing
@@ -27,14 +28,14 @@ type exchangeKey struct{}
 
 // watch returns the context for one call.
 func watch(ctx context.Context, alive func()) context.Context {
-	return context.WithValue(ctx, exchangeKey{}, &exchange{alive: alive})
+	return context.WithValue(ctx, exchangeKey{}, &exchange{call: ctx, alive: alive})
 }
 
 func exchangeOf(ctx context.Context) *exchange {
 	if e, ok := ctx.Value(exchangeKey{}).(*exchange); ok {
 		return e
 	}
-	return &exchange{alive: func() {}} // a request for keys
+	return &exchange{call: ctx, alive: func() {}} // a request for keys
 }
 
 // checker fills in the exchange, and refuses the answers that the client would misread.

@@ -16,7 +16,7 @@ import (
 // error, the same request may succeed.
 type Bucket interface {
 	// Put stores an object, whole or not at all. It is durable when Put returns nil. Put does not keep data.
-	// It replaces an object of the same name.
+	// It may refuse a name that exists, or replace that object.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns exactly n bytes from position at, or all the rest if n is negative. The caller owns them.
 	// The error matches [fs.ErrNotExist] for a missing object, and [ErrShort] if the object ends too early.
@@ -33,9 +33,6 @@ type Object = struct {
 	Name string
 	Size int64 // bytes
 }
-
-// ClaimName is the only object that is ever overwritten. It is small and short-lived, so it gets no storage class.
-const ClaimName = "claim"
 
 // ErrShort reports a read past the end of an object.
 var ErrShort = errors.New("the object is too short")

@@ -101,7 +101,7 @@ func TestPatientGivesUp(t *testing.T) {
 		require.EqualError(t, b.Put(t.Context(), "a", nil), "put a: no answer within 30s (tried 4 times)")
 		m.SetHook(func(context.Context, buckettest.Op, string) error { return buckettest.ErrRefused })
 		require.ErrorIs(t, b.Delete(t.Context(), "a"), buckettest.ErrRefused)
-		require.Equal(t, buckettest.Counts{Puts: bucket.Attempts, Deletes: 1}, m.Counts())
+		require.Equal(t, buckettest.Counts{Puts: 1, Gets: bucket.Attempts - 1, Deletes: 1}, m.Counts())
 	})
 }
 

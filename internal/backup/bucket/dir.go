@@ -179,6 +179,8 @@ func (d *dir) List(ctx context.Context, prefix string) iter.Seq2[Object, error] 
 				case err != nil:
 				case e.IsDir() && (name == partialDir || name == "lost+found"):
 					return fs.SkipDir
+				case e.IsDir() && name != "." && !mayHold(name+"/", prefix):
+					return fs.SkipDir
 				case !e.IsDir() && strings.HasPrefix(name, prefix):
 					var o Object
 					if o, err = statObject(root, name); err == nil {
@@ -190,6 +192,11 @@ func (d *dir) List(ctx context.Context, prefix string) iter.Seq2[Object, error] 
 		})
 		return all, volume.UnlessMissing(err)
 	})
+}
+
+// mayHold reports whether some names in a folder may have a prefix.
+func mayHold(folder, prefix string) bool {
+	return strings.HasPrefix(folder, prefix) || strings.HasPrefix(prefix, folder)
 }
 
 func (d *dir) Delete(ctx context.Context, name string) error {

@@ -16,7 +16,7 @@ const (
 
 // Patient gives each request a deadline, and tries it [Attempts] times within seconds, unless its error is final. That suits
 // an uploader, which has a next round and must warn soon. A listing yields nothing until it is complete.
-func Patient(b Bucket) Bucket { return patient{b: unwrap(b).b} }
+func Patient(b Bucket) Bucket { return patient{b: unwrap(b).b, failed: unwrap(b).failed} }
 
 // Persistent is [Patient] for a task that has no next round, such as a restore. It tries each request for minutes.
 // Now and then it passes a sentence about that to tell, from any goroutine. A nil tell keeps that of a persistent b.
@@ -24,12 +24,12 @@ func Patient(b Bucket) Bucket { return patient{b: unwrap(b).b} }
 func Persistent(b Bucket, tell func(text string)) Bucket {
 	p := unwrap(b)
 	if _, local := p.b.(*dir); local { // a failing disk does not recover by waiting
-		return patient{b: p.b}
+		return Patient(p)
 	}
 	if tell == nil && p.outage != nil {
 		tell = p.outage.tell
 	}
-	return patient{p.b, &outage{tell: tell}}
+	return patient{p.b, p.failed, &outage{tell: tell}}
 }
 
 // Resumer is a bucket that can continue a read or a listing where it broke off. Any other bucket starts them again.
@@ -44,6 +44,7 @@ type Transfer[T any] func(ctx context.Context, alive func()) ([]T, error)
 
 type patient struct {
 	b      Bucket
+	failed *failedPuts
 	outage *outage // nil unless it is persistent
 }
 
@@ -51,14 +52,14 @@ func unwrap(b Bucket) patient {
 	if p, ok := b.(patient); ok {
 		return p
 	}
-	return patient{b: b}
+	return patient{b: b, failed: &failedPuts{}}
 }
 
 func (p patient) String() string { return URL(p.b) }
 
 func (p patient) Put(ctx context.Context, name string, data []byte) error {
 	_, err := repeat(ctx, p.outage, "put "+name, int64(len(data)), func(ctx context.Context, _ func()) ([]byte, error) {
-		return nil, p.b.Put(ctx, name, data)
+		return nil, p.failed.putOnce(ctx, p.b, name, data)
 	})
 	return err
 }

@@ -21,7 +21,7 @@ const (
 	maxTerm             = renewalsPerTerm * maxRenewal
 )
 
-// Claim is the content of the object, as JSON.
+// Claim is the content of one object, as JSON.
 type Claim struct {
 	Version int    `json:"version"`
 	Store   string `json:"store"`           // the identity

@@ -30,7 +30,6 @@ type Options struct {
 
 // Holder watches, takes and renews the claim for one run. Its methods may be called from many goroutines.
 type Holder struct {
-	bucket  bucket.Bucket
 	opts    Options
 	every   time.Duration
 	held    atomic.Bool
@@ -38,6 +37,7 @@ type Holder struct {
 	heir    atomic.Bool // the run may take over from an earlier one without waiting
 
 	turn      service.Turn // guards the fields below
+	series    series
 	self      Claim
 	unmark    func()
 	renewed   time.Time // when the last successful write began
@@ -50,7 +50,7 @@ type Holder struct {
 
 // New returns a holder that does not have the claim yet. It makes no request.
 func New(b bucket.Bucket, o Options) *Holder {
-	h := &Holder{bucket: b, opts: o, turn: service.NewTurn()}
+	h := &Holder{series: series{bucket: b}, opts: o, turn: service.NewTurn()}
 	h.every = max(intervalsPerRenewal*min(o.Interval, maxRenewal/intervalsPerRenewal), minRenewal)
 	seat := sha256.Sum256([]byte(o.Seat))
 	const maxRun = 1 << 52 // every reader of JSON keeps it exactly
@@ -74,7 +74,7 @@ func (h *Holder) Elected() {
 // Resigned keeps a member that no longer leads from taking the claim of the next leader.
 func (h *Holder) Resigned() { h.heir.Store(false) }
 
-// Take writes this run's claim over the vacant one of the last look. If another store has come since, the error is [ErrLost].
+// Take writes this run's claim after the vacant one of the last look. If another store has come since, the error is [ErrLost].
 func (h *Holder) Take(ctx context.Context) error {
 	return h.turn.Do(ctx, func() error {
 		before := h.sight
@@ -107,10 +107,13 @@ func (h *Holder) write(ctx context.Context, c Claim) error {
 	began := time.Now()
 	h.self.Renewal++
 	c.Renewal = h.self.Renewal
-	if err := h.bucket.Put(ctx, bucket.ClaimName, c.encode()); err != nil {
+	if err := h.series.add(ctx, c); err != nil {
 		return fmt.Errorf("write the claim: %w", err)
 	}
 	h.renewed = began
+	ctx, cancel := context.WithTimeout(ctx, c.Term()/renewalsPerTerm) // a deletion that hangs must not let the claim lapse
+	defer cancel()
+	h.series.tidy(ctx)
 	return nil
 }
 

@@ -3,12 +3,9 @@ package claim
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/sys/presence"
 )
 
@@ -48,9 +45,9 @@ func (h *Holder) Look(ctx context.Context, store string) (sight Sight, _ error) 
 
 func (h *Holder) look(ctx context.Context) error {
 	asked := time.Now()
-	content, err := h.read(ctx)
+	content, err := h.series.read(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("read the claim: %w", err)
 	}
 	c, err := Decode(content)
 	if err != nil {
@@ -89,27 +86,4 @@ func (h *Holder) inherits(s Sight) bool {
 	}
 	lockProvesIt := h.opts.Inside && s.Inside
 	return h.isOfGroup(s.Claim) || lockProvesIt || presence.Gone(h.opts.Dir, s.Run)
-}
-
-// read returns nil if there is no claim.
-func (h *Holder) read(ctx context.Context) ([]byte, error) {
-	content, err := h.bucket.Get(ctx, bucket.ClaimName, 0, -1)
-	switch {
-	case err == nil:
-		return append([]byte{}, content...), nil
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, nil
-	case errors.Is(err, fs.ErrPermission) && h.isUnlisted(ctx): // Amazon answers so if the keys may list only a prefix
-		return nil, nil
-	}
-	return nil, fmt.Errorf("read the claim: %w", err)
-}
-
-func (h *Holder) isUnlisted(ctx context.Context) bool {
-	for o, err := range h.bucket.List(ctx, bucket.ClaimName) {
-		if err != nil || o.Name == bucket.ClaimName {
-			return false
-		}
-	}
-	return true
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 )
 
@@ -17,7 +18,7 @@ import (
 //
 // A batch is finished even if ctx ends. Only a failure or a kill can leave part of a batch, and thus a hole among the oldest
 // states or packs. No restore needs what lies before such a hole, and the next run deletes it. See [History.IsPruned].
-func (l *Listing) deleteAll(ctx context.Context, groups [][]Object, done *Pruned) error {
+func (l *Listing) deleteAll(ctx context.Context, groups [][]bucket.Object, done *Pruned) error {
 	total := len(slices.Concat(groups...))
 	for _, group := range groups {
 		for width := 1; len(group) > 0; width = min(2*width, maxRequests) {
@@ -34,7 +35,7 @@ func (l *Listing) deleteAll(ctx context.Context, groups [][]Object, done *Pruned
 			}
 			if i := slices.IndexFunc(failures, func(err error) bool { return err != nil }); i >= 0 {
 				done.Warnings = append(done.Warnings,
-					fmt.Sprintf("the bucket did not delete %s, so %d unneeded objects stay: %v", batch[i], total-len(done.Deleted), failures[i]))
+					fmt.Sprintf("the bucket did not delete %s, so %d unneeded objects stay: %v", batch[i].Name, total-len(done.Deleted), failures[i]))
 				return ctx.Err()
 			}
 		}
@@ -42,19 +43,19 @@ func (l *Listing) deleteAll(ctx context.Context, groups [][]Object, done *Pruned
 	return nil
 }
 
-func (l *Listing) deleteBatch(ctx context.Context, batch []Object) []error {
+func (l *Listing) deleteBatch(ctx context.Context, batch []bucket.Object) []error {
 	failures := make([]error, len(batch))
 	var running sync.WaitGroup
 	for i, o := range batch {
 		running.Go(func() {
-			failures[i] = grace.Do(ctx, grace.Unknown, func(ctx context.Context) error { return l.Bucket.Delete(ctx, o.String()) })
+			failures[i] = grace.Do(ctx, grace.Unknown, func(ctx context.Context) error { return l.Bucket.Delete(ctx, o.Name) })
 		})
 	}
 	running.Wait()
 	return failures
 }
 
-func (p *Pruned) add(o Object) { p.Deleted, p.Bytes = append(p.Deleted, o.String()), p.Bytes+o.Size }
+func (p *Pruned) add(o bucket.Object) { p.Deleted, p.Bytes = append(p.Deleted, o.Name), p.Bytes+o.Size }
 
 // IsPruned reports whether a gap may be the hole that an interrupted prune has left. Less than a batch of packs lies before such a
 // gap, no state needs it, and the first state names an earlier one.

@@ -42,6 +42,7 @@ type Listing struct {
 	// Locked holds the objects whose key is missing, sorted like the others. Only [ListReadable] allows any.
 	Locked []Object
 
+	claims   []bucket.Object // they belong to the uploaders, and hold nothing to restore
 	archived map[string]bool // the names that the bucket has listed as frozen
 	doubt    error
 	reader
@@ -84,7 +85,9 @@ func listOnce(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, 
 			return nil, err
 		}
 		switch name, err := keys.ParseName(o.Name); {
-		case o.Name == bucket.ClaimName: // it belongs to the uploaders, and holds nothing to restore
+		case o.Name == bucket.OldClaim: // an uploader of v0.5.0 may still use it
+		case bucket.IsClaim(o.Name):
+			l.claims = append(l.claims, o)
 		case errors.Is(err, pack.ErrName):
 			l.Foreign = append(l.Foreign, o.Name)
 		case err != nil && keys != nil && name.KeyID != "":

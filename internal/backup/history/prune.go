@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 )
 
@@ -34,17 +36,24 @@ type PruneOptions struct {
 }
 
 // Prune deletes what no restore to a moment within maxAge needs. With 0, no message expires. A restore needs the whole log that
-// the store had then. Prune also deletes tail packs that a full pack covers, and thins out states to one an hour after a day. It is
-// safe beside an upload, and may be interrupted. It deletes nothing if it lacks a key, or cannot read an object that it must look at.
+// the store had then. Prune also deletes old claims and tail packs that a full pack covers, and thins out states to one an hour after a day.
+// It is safe beside an upload, and may be interrupted. It deletes nothing if it lacks a key, or cannot read an object that it must look at.
 func (l *Listing) Prune(ctx context.Context, now time.Time, maxAge time.Duration, opts PruneOptions) (*Pruned, error) {
 	p := &pruner{Listing: l, now: now.UnixMilli(), keep: map[Object]bool{}, named: map[string]bool{}, filesBefore: math.MaxInt64}
 	if maxAge > 0 {
 		p.cutoff = now.Add(-maxAge).UnixMilli()
 	}
-	unneeded, err := p.plan(ctx, opts.History)
+	groups, err := p.plan(ctx, opts.History)
 	if err != nil {
 		return nil, fmt.Errorf("nothing was deleted: %w", err)
 	}
+	unneeded := make([][]bucket.Object, len(groups))
+	for i, group := range groups {
+		for _, o := range group {
+			unneeded[i] = append(unneeded[i], bucket.Object{Name: o.String(), Size: o.Size})
+		}
+	}
+	unneeded = append(unneeded, l.spareClaims())
 	done := &Pruned{Others: p.others}
 	if !opts.DryRun {
 		return done, l.deleteAll(ctx, unneeded, done)
@@ -53,6 +62,13 @@ func (l *Listing) Prune(ctx context.Context, now time.Time, maxAge time.Duration
 		done.add(o)
 	}
 	return done, nil
+}
+
+// spareClaims returns the claims that an uploader would delete, oldest first: all but the last two.
+func (l *Listing) spareClaims() []bucket.Object {
+	slices.SortFunc(l.claims, func(a, b bucket.Object) int { return strings.Compare(a.Name, b.Name) })
+	l.claims = slices.Compact(l.claims)
+	return l.claims[:max(0, len(l.claims)-2)]
 }
 
 // pruner decides what stays. Times are in ms.

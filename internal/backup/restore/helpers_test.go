@@ -178,7 +178,7 @@ func (s *site) damaged(name string) *site {
 	require.NoError(s.t, err)
 	b[len(b)/2]++
 	c := s.without(name)
-	require.NoError(s.t, c.bucket.Put(s.ctx, name, b))
+	c.bucket.Plant(name, b)
 	return c
 }
 

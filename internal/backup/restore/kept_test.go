@@ -66,10 +66,10 @@ func TestAKeptFileIsReadAndStoredOnce(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.keep("abc")
 		s.upload()
-		names := s.bucket.Names("")
+		names := s.objects()
 		require.Len(t, s.bucket.Names("file/"), 1)
 		s.upload()
-		require.Equal(t, names, s.bucket.Names(""), "an idle store needs no new state")
+		require.Equal(t, names, s.objects(), "an idle store needs no new state")
 
 		// An uploader that read the file again would store these bytes.
 		file := s.keptFiles()[0]

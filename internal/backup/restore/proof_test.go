@@ -38,7 +38,7 @@ func (s *site) failing(err error, names ...string) *site {
 
 // objects returns the names of all packs, states and files.
 func (s *site) objects() []string {
-	return slices.DeleteFunc(s.bucket.Names(""), func(name string) bool { return name == bucket.ClaimName })
+	return slices.DeleteFunc(s.bucket.Names(""), bucket.IsClaim)
 }
 
 // keyed returns the site with one key for each digit.

@@ -56,6 +56,7 @@ func TestPruneKeepsEachMomentWithinTheAge(t *testing.T) {
 		s.upload()
 		s.expire()
 		s.upload()
+		s.bucket.Reset()
 		planned := s.prune(time.Minute, true)
 		require.Zero(t, s.bucket.Counts().Deletes)
 		require.Equal(t, planned, s.prune(time.Minute, false))
@@ -88,6 +89,7 @@ func TestAKilledPruneLeavesASoundBackup(t *testing.T) {
 func TestNothingIsDeletedAfterAnIncompleteListing(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s = s.aged()
+		s.bucket.Reset()
 		s.bucket.SetHook(func(context.Context, buckettest.Op, string) error { return buckettest.ErrLostAnswer })
 		_, err := backups.New(s.bucket, nil).Prune(s.ctx, time.Second, history.PruneOptions{})
 		require.ErrorContains(t, err, "list the backup")
@@ -136,14 +138,14 @@ func TestTheClaimIsNeitherForeignNorABackup(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.put("a")
 		s.upload()
-		require.NoError(t, s.bucket.Put(s.ctx, bucket.ClaimName, []byte("any")))
+		require.NoError(t, s.bucket.Put(s.ctx, bucket.OldClaim, []byte("any")))
 		v, err := s.backup.Verify(s.ctx, history.VerifyOptions{})
 		require.NoError(t, err)
 		require.Empty(t, v.Warnings)
 		require.Empty(t, s.prune(time.Nanosecond, false).Deleted)
 
 		s = s.without(s.bucket.Names("tail/")[0], s.bucket.Names("state/")[0])
-		require.Equal(t, []string{bucket.ClaimName}, s.bucket.Names(""))
+		require.Equal(t, []string{bucket.OldClaim}, s.objects())
 		require.Empty(t, s.histories())
 		require.ErrorIs(t, s.refusal(backup.Point{}), fs.ErrNotExist)
 	})

@@ -44,6 +44,7 @@ func withRig(t *testing.T, test func(r *rig)) {
 }
 
 func newRig(t *testing.T, b *buckettest.Bucket) *rig {
+	t.Cleanup(func() { require.Empty(t, b.PutAgain()) })
 	return &rig{T: t, dir: golden.TempDir(t), bucket: b, opts: rocketstore.Options{
 		Dialect: "5.3", SegmentSize: segment, QueueSegmentSize: 2000, IndexSlots: 16, IndexEntries: 1000, HoldDelayed: true,
 		Compaction: rocketstore.Compaction{SegmentSize: 2 * segment},

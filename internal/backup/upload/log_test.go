@@ -2,6 +2,7 @@ package upload_test
 
 import (
 	"context"
+	"iter"
 	"os"
 	"strings"
 	"testing"
@@ -44,7 +45,7 @@ type unaware struct {
 }
 
 func (u unaware) of(name string) backup.Bucket {
-	if name == bucket.ClaimName {
+	if strings.HasPrefix(name, bucket.OldClaim) {
 		return u.claims
 	}
 	return u.Bucket
@@ -56,6 +57,10 @@ func (u unaware) Put(ctx context.Context, name string, data []byte) error {
 
 func (u unaware) Get(ctx context.Context, name string, at, n int64) ([]byte, error) {
 	return u.of(name).Get(ctx, name, at, n)
+}
+
+func (u unaware) List(ctx context.Context, prefix string) iter.Seq2[backup.Object, error] {
+	return u.of(prefix).List(ctx, prefix)
 }
 
 func TestTwoWritersOfOneLogOnlyWasteBytes(t *testing.T) {
@@ -135,7 +140,12 @@ func TestAnUploadThatHangsOrLosesItsAnswerIsRepeatedWithoutOrphans(t *testing.T)
 		withRig(t, func(r *rig) {
 			r.openWithBackup(&backup.Options{Interval: time.Hour})
 			r.put("T", 3)
-			r.on(buckettest.Put, "tail/", fault)
+			r.bucket.SetHook(func(ctx context.Context, _ buckettest.Op, name string) error {
+				if strings.HasPrefix(name, "tail/") {
+					return fault(ctx)
+				}
+				return nil
+			})
 			require.Error(r, r.backup.Flush(r.Context()))
 			require.EqualValues(r, 1, r.backup.Status().Failures)
 			r.bucket.SetHook(nil)

@@ -34,6 +34,17 @@ func (p *parts) adopt(listed []history.Object, s *saved.State) {
 	}
 }
 
+// adoptOrphans records the parts whose state has not followed. If the clock is behind, the next state would give them the same names.
+// Pruning leaves them, because they are later than the newest state.
+func (p *parts) adoptOrphans(l *history.Listing) {
+	newest := history.Newest(l.States).Time
+	for _, o := range l.Files {
+		if o.Time > newest {
+			p.byHash[o.Hash] = &part{name: o.String()}
+		}
+	}
+}
+
 // add returns the name of the object with some content.
 func (p *parts) add(ctx context.Context, content []byte) (string, error) {
 	if p.waiting > maxWaiting {

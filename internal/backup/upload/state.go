@@ -47,6 +47,7 @@ type stateCopy struct {
 // resumeState takes over the newest state of a listing, so that unchanged files are not uploaded again.
 func resumeState(ctx context.Context, o *Options, l *history.Listing) (*stateCopy, error) {
 	c := &stateCopy{opts: o, parts: parts{opts: o, byHash: map[pack.Hash]*part{}}, warned: map[string]bool{}}
+	c.parts.adoptOrphans(l)
 	if len(l.States) == 0 {
 		return c, nil
 	}

@@ -40,7 +40,7 @@ func TestAnIdleStoreOnlyRenewsItsClaim(t *testing.T) {
 		}
 		const renewals = 5
 		require.Equal(r, renewals, r.bucket.Counts().Puts)
-		require.Equal(r, 2*renewals, r.bucket.Counts().Requests())
+		require.Equal(r, 3*renewals-1, r.bucket.Counts().Requests(), "the first renewal has nothing to delete")
 		r.requireRestorable()
 	})
 }
@@ -68,11 +68,11 @@ func TestAnIdleJavaBrokerThatRewritesItsFilesCausesNoRequest(t *testing.T) {
 			r.flush(u)
 		}
 		require.Zero(r, r.bucket.Counts())
-		names := r.bucket.Names("")
+		names := r.objects()
 		u.Detach()
 		u = r.beside(0)
 		r.flush(u)
-		require.Equal(r, names, r.bucket.Names(""), "after a restart")
+		require.Equal(r, names, r.objects(), "after a restart")
 		r.bucket.Reset()
 		write(layout.ConsumerOffsets, offsets(10, 2))
 		r.flush(u)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -59,12 +60,15 @@ func (r *rig) kill() { require.NoError(r, r.store.Abandon()) }
 func (r *rig) warning() string { return r.backup.Status().Warning }
 
 func (r *rig) claim() claim.Claim {
-	content, err := r.bucket.Clone().Get(r.Context(), bucket.ClaimName, 0, -1)
+	content, err := r.bucket.Clone().Get(r.Context(), slices.Max(r.bucket.Names("claims/")), 0, -1)
 	require.NoError(r, err)
 	c, err := claim.Decode(content)
 	require.NoError(r, err)
 	return c
 }
+
+// objects returns all names but those of claims.
+func (r *rig) objects() []string { return slices.DeleteFunc(r.bucket.Names(""), bucket.IsClaim) }
 
 // author returns the identity that the newest state names.
 func (r *rig) author() string {
@@ -77,13 +81,13 @@ func (r *rig) author() string {
 // requireRefused lets the store work for a while, and checks that it only reads the bucket.
 func (r *rig) requireRefused(reason string) {
 	r.Helper()
-	names, owner := r.bucket.Names(""), r.claim().Run
+	names, owner := r.objects(), r.claim().Run
 	r.put("Staging", 3)
 	r.store.SetConsumerOffset("T", "billing", 0, 10)
 	time.Sleep(2 * term)
 	require.ErrorIs(r, r.backup.Flush(r.Context()), backup.ErrOtherWriter)
 	require.Contains(r, r.warning(), reason)
-	require.Equal(r, names, r.bucket.Names(""))
+	require.Equal(r, names, r.objects())
 	require.Equal(r, owner, r.claim().Run)
 }
 
@@ -190,7 +194,7 @@ func TestAStoreThatWasRestoredAfterADisasterContinuesAfterOneTerm(t *testing.T) 
 
 		r.stop()
 		newest := history.Newest(r.list().States).String()
-		require.NoError(r, r.bucket.Put(r.Context(), newest, []byte("damaged")))
+		r.bucket.Plant(newest, []byte("damaged"))
 		r.openWithBackup(nil)
 		r.requireRefused("has taken over")
 	})
@@ -361,7 +365,7 @@ func TestOfTwoStoresThatTakeTheClaimTogetherOneUploads(t *testing.T) {
 		r.production()
 		r.stop()
 		a, b := r.copyBy("restore"), r.copyBy("restore")
-		r.on(buckettest.Put, bucket.ClaimName, func(context.Context) error { time.Sleep(time.Millisecond); return nil })
+		r.on(buckettest.Put, "claims/", func(context.Context) error { time.Sleep(time.Millisecond); return nil })
 		a.openWithBackup(nil)
 		b.openWithBackup(nil)
 		time.Sleep(term)
@@ -389,23 +393,10 @@ func TestADamagedClaimIsReplaced(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.production()
 		owner := r.claim().Run
-		require.NoError(r, r.bucket.Put(r.Context(), bucket.ClaimName, []byte("{")))
+		r.bucket.Plant(bucket.ClaimName(50, 1, 1), []byte("{"))
 		time.Sleep(renewal + time.Second)
 		require.Equal(r, owner, r.claim().Run)
 		require.Empty(r, r.warning())
-	})
-}
-
-func TestAMissingClaimMayBeForbiddenToRead(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.on(buckettest.Get, bucket.ClaimName, func(ctx context.Context) error {
-			if len(r.bucket.Names(bucket.ClaimName)) == 0 {
-				return refuse(ctx)
-			}
-			return nil
-		})
-		r.production()
-		r.requireRestorable()
 	})
 }
 

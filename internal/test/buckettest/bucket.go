@@ -1,4 +1,4 @@
-// Package buckettest has a bucket in memory that counts requests and fails on demand.
+// Package buckettest has a bucket in memory that counts requests and fails on demand. Like some real ones, it refuses to overwrite.
 package buckettest
 
 import (
@@ -52,6 +52,7 @@ type Bucket struct {
 	objects map[string][]byte // the slices never change
 	counts  Counts
 	hook    Hook
+	again   []string
 }
 
 // New returns an empty bucket.
@@ -99,6 +100,20 @@ func (b *Bucket) Lose(name string) {
 	delete(b.objects, name)
 }
 
+// Plant stores an object, also in the place of another. It is not a request.
+func (b *Bucket) Plant(name string, data []byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.objects[name] = bytes.Clone(data)
+}
+
+// PutAgain returns the names of the puts that were refused because the object existed.
+func (b *Bucket) PutAgain() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.again)
+}
+
 func (b *Bucket) names(prefix string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.objects)), func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }
@@ -130,6 +145,10 @@ func (b *Bucket) request(ctx context.Context, op Op, name string, count *int, ef
 // Put implements [bucket.Bucket].
 func (b *Bucket) Put(ctx context.Context, name string, data []byte) error {
 	return b.request(ctx, Put, name, &b.counts.Puts, func() error {
+		if _, exists := b.objects[name]; exists {
+			b.again = append(b.again, name)
+			return fmt.Errorf("the object exists: %w", ErrRefused)
+		}
 		b.objects[name] = bytes.Clone(data)
 		b.counts.PutBytes += int64(len(data))
 		return nil

@@ -48,6 +48,8 @@ var libraries = map[string]string{
 	"github.com/expr-lang/expr":           "internal/tool",
 	"github.com/hashicorp":                "internal/consensus",
 	"github.com/minio/minio-go/v7":        "backup/s3",
+	"gopkg.in/ini.v1":                     "backup/s3",
+	"github.com/mattn/go-shellwords":      "backup/s3",
 	"github.com/johannesboyne/gofakes3":   "_test",
 	"google.golang.org/grpc":              "broker/grpcfront broker/internal/messaging",
 	"google.golang.org/protobuf":          "broker/grpcfront broker/internal/messaging internal/tool",

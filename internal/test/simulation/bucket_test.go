@@ -118,6 +118,9 @@ func (w *world) flush() bool {
 	if status.Uploaded < end {
 		fail("after Flush the bucket ends at %d, and the log at %d", status.Uploaded, end)
 	}
+	if names := b.bucket.PutAgain(); len(names) > 0 {
+		fail("objects were written twice: %v", names)
+	}
 	w.checkNoFalseAlarm(status.Warning)
 	if status.Missed > 0 && !b.pressed && !w.disk.room.small() {
 		fail("retention has not waited for the upload: %s", status.Warning)
