@@ -63,6 +63,8 @@ type Batch struct {
 	seeks  []batchlog.Offset // from FromOldest and FromEnd; they follow the draft's offsets
 	err    error
 	jobPart
+
+	valueBytes int64 // of all keys and values
 }
 
 // laterPut is a put of a batch whose message waits.
@@ -152,13 +154,19 @@ func (b *Batch) SetValue(key string, value []byte) { b.addValue(catalog.SetValue
 func (b *Batch) DeleteValue(key string) { b.addValue(catalog.DeleteValue, key, nil) }
 
 func (b *Batch) addValue(kind catalog.Kind, key string, value []byte) {
+	if !b.usable() {
+		return
+	}
+	size, limit := b.valueBytes+int64(len(key)+len(value)), b.store.core().Encoder().MaxBatch
 	switch {
-	case !b.usable():
 	case key == "" || len(key) > removals.MaxKey:
 		b.err = &commitlog.LimitError{What: "key of a value", Text: fmt.Sprintf("%.40q has %d bytes, want 1 to %d", key, len(key), removals.MaxKey)}
 	case len(value) > removals.MaxValue:
 		b.err = &commitlog.LimitError{What: fmt.Sprintf("value %.40q", key), Size: int64(len(value)), Limit: removals.MaxValue}
+	case size > limit:
+		b.err = &commitlog.LimitError{What: "values of the batch", Size: size, Limit: limit}
 	default:
+		b.valueBytes = size
 		b.values = append(b.values, catalog.Entry{Kind: kind, Name: key, Value: string(value)})
 	}
 }

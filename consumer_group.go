@@ -197,7 +197,7 @@ func (s *Store) SetConsumerOffset(topic, group string, queueID int32, offset int
 	}
 	if err != nil {
 		s.core().Logger().Error("consumer offset not set", "topic", topic, "queue", queueID, "err", err)
-		s.core().Progress().RememberRefusal(fmt.Errorf("SetConsumerOffset has refused an offset in topic %q: %w", topic, err))
+		s.core().Progress().RememberRefusal(fmt.Errorf("SetConsumerOffset has refused an offset in topic %.300q: %w", topic, err))
 		return
 	}
 	if offset == FromEnd {

@@ -104,6 +104,9 @@ func (c Cursor) tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
 func (c Cursor) loop(ctx context.Context, read func(context.Context) iter.Seq2[commitlog.Record, error], patient bool) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
 		err := c.store.core().Progress().CheckGroup(c.group) // it could never commit, so each loop would repeat the first record
+		if err == nil && len(c.queue.Topic) > names.MaxQueueTopic { // before it is copied into a key
+			err = c.store.core().CheckName(c.queue.Topic, c.queue.ID)
+		}
 		if err == nil {
 			err = followResets(ctx, func(ctx context.Context, interrupt context.CancelCauseFunc) error {
 				loop := c.beginLoop(interrupt, yield)
@@ -133,7 +136,7 @@ func (c Cursor) Commit(r commitlog.Record) error {
 	sameQueue := string(r.Topic) == c.queue.Topic && r.QueueID == c.queue.ID
 	belongs := light || sameQueue
 	if len(r.Topic) == 0 || !belongs {
-		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
+		return fmt.Errorf("commit: the record belongs to topic %.300q, queue %d, but the cursor reads topic %.300q, queue %d",
 			r.Topic, r.QueueID, c.queue.Topic, c.queue.ID)
 	}
 	c.store.core().Groups().Raise(c.queueKey(), r.QueueOffset+1)

@@ -47,7 +47,7 @@ func (s *Store) checkCursors(cursors []Cursor) error {
 		case c.store != s:
 			return fmt.Errorf("poll: cursor %d does not come from this store", i)
 		case c.group != cursors[0].group:
-			return fmt.Errorf("poll: the cursors belong to the groups %q and %q; give each group a loop of its own", cursors[0].group, c.group)
+			return fmt.Errorf("poll: the cursors belong to the groups %.300q and %.300q; give each group a loop of its own", cursors[0].group, c.group)
 		}
 	}
 	return s.core().Progress().CheckGroup(cursors[0].group)

@@ -133,7 +133,7 @@ func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset
 	case offset < res.Min || offset >= res.Max:
 		return r, fmt.Errorf("%w: %w", ErrNotFound, &OffsetError{QueueInfo{topic, queueID, res.Min, res.Max}, offset})
 	}
-	return r, fmt.Errorf("%w: topic %q, queue %d: the message at offset %d is deleted or lost", ErrNotFound, topic, queueID, offset)
+	return r, fmt.Errorf("%w: topic %.300q, queue %d: the message at offset %d is deleted or lost", ErrNotFound, topic, queueID, offset)
 }
 
 // Messages yields the records of a queue, from a queue offset to the current end. They are copies that stay valid;

@@ -111,7 +111,7 @@ func hostFlags(born, store *message.Host) (flags message.SysFlag) {
 
 func topicTooLong(topic string, limit int) error {
 	err := &LimitError{What: "topic", Size: int64(len(topic)), Limit: int64(limit)}
-	if message.UnescapeName(topic) != topic {
+	if names.Original(topic) != topic {
 		err.Text = names.TooLong(topic, limit)
 	}
 	return err

@@ -349,12 +349,12 @@ var ErrName = errors.New("invalid queue name")
 // CheckName returns an error that matches [ErrName] if the topic or id cannot be the folder of a queue.
 func CheckName(topic string, id int32) error {
 	switch {
+	case len(topic) > maxTopicLength:
+		return fmt.Errorf("%w: topic %.20q… of %d bytes cannot be the name of a folder, at most %d can", ErrName, topic, len(topic), maxTopicLength)
 	case topic == "" || topic == "." || topic == ".." || strings.ContainsAny(topic, "/\x00"):
 		return fmt.Errorf("%w: topic %q cannot be the name of a folder", ErrName, topic)
 	case !utf8.ValidString(topic) || strings.ContainsFunc(topic, unicode.IsControl):
 		return fmt.Errorf("%w: topic %q contains invalid bytes", ErrName, topic)
-	case len(topic) > maxTopicLength:
-		return fmt.Errorf("%w: topic %.20q… of %d bytes cannot be the name of a folder, at most %d can", ErrName, topic, len(topic), maxTopicLength)
 	case id < 0:
 		return fmt.Errorf("%w: queue id %d of topic %q is negative", ErrName, id, topic)
 	}

@@ -33,7 +33,7 @@ func parseSubscription(topic, expression string, log *slog.Logger) (*client.Subs
 	if s.Expression, s.SQL = strings.CutPrefix(expression, sqlMark); s.SQL {
 		parsed, err := filter.ParseSelector(s.Expression)
 		if err != nil {
-			return nil, fmt.Errorf("%w of topic %s: %w", ErrExpression, topic, err)
+			return nil, fmt.Errorf("%w of topic %.300s: %w", ErrExpression, topic, err)
 		}
 		if warning := parsed.Warning(); warning != "" {
 			log.Warn("a part of a filter has no effect", "topic", topic, "reason", warning)
@@ -51,7 +51,7 @@ func parseSubscription(topic, expression string, log *slog.Logger) (*client.Subs
 		}
 	}
 	if len(s.Tags) == 0 {
-		return nil, fmt.Errorf("%w of topic %s: no tag in %q", ErrExpression, topic, expression)
+		return nil, fmt.Errorf("%w of topic %.300s: no tag in %.300q", ErrExpression, topic, expression)
 	}
 	return s, nil
 }

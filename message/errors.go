@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 )
 
 // ErrProperty matches the error for a name or value that cannot be stored, such as one that is empty or contains 0x01 or 0x02.
@@ -21,8 +22,10 @@ func (e *propertyError) Error() string {
 
 func (e *propertyError) Unwrap() error { return ErrProperty }
 
-// invalid returns a propertyError. It copies the text, so that the arguments of a setter can stay on the caller's stack.
-func invalid(kind, text, why string) error { return &propertyError{kind, strings.Clone(text), why} }
+// invalid returns a propertyError. It copies the start of the text, so that the arguments of a setter can stay on the caller's stack.
+func invalid(kind, text, why string) error {
+	return &propertyError{kind, strings.Clone(text[:min(len(text), 80*utf8.UTFMax)]), why}
+}
 
 // invalidPair returns the error for a pair that is not storable. It leaves out the value, which may be long or private.
 func invalidPair(name, value string) error {

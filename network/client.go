@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // ClientOptions say how a producer or consumer connects. NameServers or AddressServer is required. Other zero fields select their defaults.
@@ -76,7 +78,7 @@ type Queue struct {
 
 // String returns topic@broker:queue.
 func (q Queue) String() string {
-	return q.Topic + "@" + q.BrokerName + ":" + strconv.Itoa(int(q.QueueID))
+	return words.ShortValue(q.Topic) + "@" + words.ShortValue(q.BrokerName) + ":" + strconv.Itoa(int(q.QueueID))
 }
 
 // BrokerError is an error response from a broker or a name server.

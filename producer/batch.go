@@ -50,13 +50,15 @@ func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) 
 	if len(messages) == 0 {
 		return nil, fmt.Errorf("%w: an empty batch", ErrInvalidMessage)
 	}
+	for i := range messages {
+		if err := p.checkBatchEntry(messages, i); err != nil {
+			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
+		}
+	}
 	ids := make([]string, 0, len(messages))
 	r, now := &prepared{batch: true}, time.Now()
 	r.body = make([]byte, 0, min(batchSize(messages), p.opts.MaxMessageSize))
 	for i, m := range messages {
-		if err := p.checkBatchEntry(messages, i); err != nil {
-			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
-		}
 		one := &prepared{topic: p.client.Namespace().Wrap(m.Topic)}
 		if err := p.encodeProperties(m, one, nil, now); err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
@@ -91,7 +93,7 @@ func (p *Producer) checkBatchEntry(messages []*message.Message, i int) error {
 	reason := ""
 	switch {
 	case m.Topic != first.Topic:
-		reason = fmt.Sprintf("topic %s differs from the first message's topic %s", m.Topic, first.Topic)
+		reason = fmt.Sprintf("topic %.300s differs from the first message's topic %s", m.Topic, first.Topic)
 	case m.Priority() != first.Priority():
 		reason = "the priority differs from the first message's"
 	case m.Waits() != first.Waits():

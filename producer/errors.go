@@ -67,7 +67,7 @@ type SendError struct {
 
 // Error implements error.
 func (e *SendError) Error() string {
-	text := fmt.Sprintf("send to topic %s: %d tries in %d ms at [%s]: %v", e.Topic, e.Tries, e.Elapsed.Milliseconds(),
+	text := fmt.Sprintf("send to topic %s: %d tries in %d ms at [%.500s]: %v", e.Topic, e.Tries, e.Elapsed.Milliseconds(),
 		strings.Join(e.Brokers, " "), e.Err)
 	if errors.Is(e.Err, ErrNoRoute) {
 		text += "; no broker takes this topic now: check that it exists, and that its broker or its group's leader runs"

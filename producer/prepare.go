@@ -54,6 +54,9 @@ func (p *Producer) checkBody(m *message.Message) error {
 		return tooLarge("body of %d bytes, this producer sends at most %d (%v; the broker has a limit of its own)",
 			len(body), p.opts.MaxMessageSize, remedy.Option("MaxMessageSize"))
 	}
+	if len(m.Properties) > 2*maxProperties { // encodeProperties omits a few, and has the exact limit
+		return tooLarge("properties of %d bytes, a record has room for %d", len(m.Properties), maxProperties)
+	}
 	return nil
 }
 

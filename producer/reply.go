@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -25,6 +26,9 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 	}
 	if m == nil {
 		return nil, fmt.Errorf("%w: no message", ErrInvalidMessage)
+	}
+	if err := cmp.Or(p.checkTopic(p.client.Namespace().Wrap(m.Topic)), p.checkBody(m)); err != nil {
+		return nil, err
 	}
 	id := rand.Text() // an account that could guess it could claim the reply
 	asked := *m

@@ -97,6 +97,9 @@ func (q *Queue) messageOf(m *message.Message, o *PutOptions) (own message.Messag
 	case o.Replace && o.Name == "":
 		return own, errors.New("the option Replace needs a Name")
 	}
+	if err := (*assembly.Store)(q.store).CheckSize(m); err != nil { // before anything copies it
+		return own, err
+	}
 	own = *m
 	own.Topic = q.topic
 	at := o.At

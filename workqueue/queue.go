@@ -23,7 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/board"
-	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Errors to test for with errors.Is.
@@ -108,7 +108,7 @@ type Queue struct {
 func Open(store *rocketstore.Store, topic, group string, o *Options) (*Queue, error) {
 	q, err := open(store, topic, group, cmp.Or(o, &Options{}))
 	if err != nil {
-		return nil, fmt.Errorf("open the work queue of topic %q and group %q: %w", message.UnescapeName(topic), message.UnescapeName(group), err)
+		return nil, fmt.Errorf("open the work queue of topic %.300q and group %.300q: %w", names.Original(topic), names.Original(group), err)
 	}
 	return q, nil
 }
@@ -128,6 +128,9 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	}
 	if err := checkDuration("Invisible", o.Invisible); err != nil {
 		return nil, err
+	}
+	if len(topic) > names.MaxQueueTopic || len(group) > names.MaxQueueTopic { // before the logger copies them
+		return nil, cmp.Or(names.CheckTopic(topic), names.CheckGroup(group))
 	}
 	service := (*assembly.Store)(store).Jobs()
 	q = &Queue{

@@ -63,6 +63,8 @@ func (d every) Next(t time.Time) time.Time {
 	return t.Truncate(time.Duration(d)).Add(time.Duration(d))
 }
 
+var errNoSchedule = fmt.Errorf("the name has no schedule: %w", rocketstore.ErrNotFound)
+
 // repeats holds the repeating jobs of a queue.
 type repeats struct {
 	mu     sync.Mutex // held while one starts or stops
@@ -225,12 +227,15 @@ func (r *repeat) put(ctx context.Context, from, now time.Time, replace bool) (ID
 
 // erase removes the next run, and then the value. A crash in between leaves a state in which the call can be repeated.
 func (r *repeat) erase(ctx context.Context) error {
+	if len(r.name) > maxName {
+		return errNoSchedule
+	}
 	run, last, err := r.lookUp(ctx)
 	if err != nil {
 		return err
 	}
 	if last == nil {
-		return fmt.Errorf("the name has no schedule: %w", rocketstore.ErrNotFound)
+		return errNoSchedule
 	}
 	if run != nil && run.State != Running {
 		if err := r.queue.Cancel(ctx, run.ID); err != nil && !errors.Is(err, rocketstore.ErrNotFound) {

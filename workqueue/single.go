@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/jobs/admin"
 	"github.com/rocketstore/rocketstore/internal/state/jobid"
 )
@@ -45,6 +46,9 @@ func (q *Queue) Get(ctx context.Context, id ID) (Info, error) {
 
 // Find returns the unfinished job of a name, or [rocketstore.ErrNotFound]. If a replaced job still runs, it returns the new one.
 func (q *Queue) Find(ctx context.Context, name string) (Info, error) {
+	if len(name) > maxName {
+		return Info{}, fmt.Errorf("find job %.100q: no name has %d bytes: %w", name, len(name), rocketstore.ErrNotFound)
+	}
 	job, err := admin.Find(ctx, q.core, name)
 	if err != nil {
 		return Info{}, fmt.Errorf("find job %.100q: %w", name, err)

@@ -26,7 +26,7 @@ func (s *Store) DeleteTopic(ctx context.Context, topic string) error {
 		err = s.jobs.Unlist(ctx, topic)
 	}
 	if err != nil {
-		return fmt.Errorf("delete topic %q: %w", topic, err)
+		return fmt.Errorf("delete topic %.300q: %w", topic, err)
 	}
 	return nil
 }

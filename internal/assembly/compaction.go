@@ -33,7 +33,7 @@ func (s *Store) SetCompacted(topic string) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("make topic %q compacted: %w", topic, err)
+		return fmt.Errorf("make topic %.300q compacted: %w", topic, err)
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func (s *Store) Last(ctx context.Context, topic string, queueID int32, key strin
 		r, ok, err = s.compactor.Last(ctx, q, key)
 	}
 	if err != nil {
-		err = fmt.Errorf("last record of a key in topic %q: %w", topic, err)
+		err = fmt.Errorf("last record of a key in topic %.300q: %w", topic, err)
 	}
 	return r, ok, err
 }
@@ -70,7 +70,7 @@ func (s *Store) Compact(ctx context.Context, topic string) error {
 		err = cmp.Or(stalled, s.compactor.Compact(ctx, topic))
 	}
 	if err != nil {
-		return fmt.Errorf("compact topic %q: %w", topic, err)
+		return fmt.Errorf("compact topic %.300q: %w", topic, err)
 	}
 	return nil
 }

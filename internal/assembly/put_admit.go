@@ -24,7 +24,7 @@ func (s *Store) admitNew(m *message.Message, a *putProperties) error {
 	if err := s.encoder.CheckRoomForCRC(m); err != nil {
 		return err
 	}
-	if err := commitlog.CheckSize(m, s.dialect, s.maxMessageSize.Load()); err != nil {
+	if err := s.CheckSize(m); err != nil {
 		return err
 	}
 	a.read(m.Properties)
@@ -40,6 +40,11 @@ func (s *Store) admitNew(m *message.Message, a *putProperties) error {
 		return nil
 	}
 	return s.readDeliveryTime(m, a)
+}
+
+// CheckSize refuses a new message that is too large.
+func (s *Store) CheckSize(m *message.Message) error {
+	return commitlog.CheckSize(m, s.dialect, s.maxMessageSize.Load())
 }
 
 // admitAgain is admitNew for a message that was accepted once. It is exempt from the limit, which may have been lowered since.

@@ -18,6 +18,13 @@ func (s *Store) PutRun(ctx context.Context, batch []*message.Message, stored fun
 	if err := s.CheckAcceptsPuts(); err != nil {
 		return err
 	}
+	var size int64
+	for _, m := range batch {
+		size += change.LeastSize(m)
+	}
+	if size > s.encoder.MaxRun {
+		return &commitlog.LimitError{What: "batch", Size: size, Limit: s.encoder.MaxRun}
+	}
 	c := s.encoder.NewChange()
 	defer c.Release()
 	c.Promise = change.Loose // unless a message waits

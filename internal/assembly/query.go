@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -30,6 +31,10 @@ var errNoTags = fmt.Errorf("%w: a query by tag needs the index of a store that R
 // Query is rocketstore.Store.Query.
 func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
+		if len(req.Topic) > names.MaxQueueTopic { // before it is copied into a key
+			yield(commitlog.Record{}, s.CheckName(req.Topic, 0))
+			return
+		}
 		empty := true
 		for r, err := range s.query(ctx, req) {
 			empty = false

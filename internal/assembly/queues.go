@@ -57,7 +57,7 @@ func (s *Store) offsetAt(q *consumequeue.Queue, search ages.Search, from, to int
 // that such a name does not pass for an empty queue. A topic that the store has is valid, because RocketMQ has stored names
 // that a put refuses.
 func (s *Store) CheckName(topic string, queueID int32) error {
-	if !names.Readable(topic) && !s.hasQueues(topic) {
+	if len(topic) <= names.MaxQueueTopic && !names.Readable(topic) && !s.hasQueues(topic) {
 		return fmt.Errorf("%w: topic %q: %s", consumequeue.ErrName, topic, names.Want)
 	}
 	return consumequeue.CheckName(topic, queueID)
@@ -172,10 +172,10 @@ func bounds(q *consumequeue.Queue) (first, end int64) {
 
 // CheckPlace refuses a queue offset that no message can have.
 func CheckPlace(topic string, queueID int32, offset int64) error {
-	switch {
-	case !names.Readable(topic):
-		return fmt.Errorf("invalid topic %q: %s", topic, names.Want)
-	case queueID < 0 || offset < 0:
+	if err := names.CheckTopic(topic); err != nil {
+		return err
+	}
+	if queueID < 0 || offset < 0 {
 		return fmt.Errorf("queue id %d, offset %d: want 0 or more for both", queueID, offset)
 	}
 	return nil

@@ -74,7 +74,7 @@ func CheckGroup(group, placeholder string) error {
 	case len(group) > maxGroup:
 		return fmt.Errorf("the group has %d characters, at most %d are allowed", len(group), maxGroup)
 	case !message.ValidTopic(group):
-		return fmt.Errorf("the group %q may contain only letters, digits, %%, |, - and _; message.EscapeName makes any name valid", group)
+		return fmt.Errorf("the group %.300q may contain only letters, digits, %%, |, - and _; message.EscapeName makes any name valid", group)
 	case strings.EqualFold(group, placeholder):
 		return fmt.Errorf("the group %s is reserved; choose another name", group)
 	}

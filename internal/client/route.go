@@ -127,6 +127,9 @@ func (c *Client) Route(ctx context.Context, topic string, fallback *Fallback) (*
 	if r := c.Cached(topic); good(r) {
 		return r, nil
 	}
+	if len(topic) > names.MaxQueueTopic {
+		return nil, fmt.Errorf("%w: %s", ErrNoRoute, names.TooLong(topic, names.MaxQueueTopic))
+	}
 	r, err := c.awaitRoute(ctx, topic, good)
 	if fallback == nil || !errors.Is(err, ErrNoRoute) {
 		return r, err
@@ -363,7 +366,7 @@ func (c *Client) Master(brokerName string) (string, error) {
 	if addr := (*c.routes.brokers.Load())[brokerName][route.MasterID]; addr != "" {
 		return addr, nil
 	}
-	return "", fmt.Errorf("%w: master of %s", ErrNoBroker, brokerName)
+	return "", fmt.Errorf("%w: master of %.300s", ErrNoBroker, brokerName)
 }
 
 // Broker returns the address of the broker with the given name and id, and whether it is a slave. If the id is unknown,
@@ -378,5 +381,5 @@ func (c *Client) Broker(brokerName string, id int64) (addr string, slave bool, e
 			return ids[other], other != route.MasterID, nil
 		}
 	}
-	return "", false, fmt.Errorf("%w: %s", ErrNoBroker, brokerName)
+	return "", false, fmt.Errorf("%w: %.300s", ErrNoBroker, brokerName)
 }

@@ -104,7 +104,7 @@ func (e *Encoder) Check(m *message.Message) error {
 // CheckHeader is the part of Check that needs neither the body nor the properties.
 func (e *Encoder) CheckHeader(m *message.Message) error {
 	if !message.ValidTopic(m.Topic) {
-		return &commitlog.LimitError{What: "topic", Text: fmt.Sprintf("%q: %s", m.Topic, names.Want)}
+		return &commitlog.LimitError{What: "topic", Text: fmt.Sprintf("%.300q: %s", m.Topic, names.Want)}
 	}
 	switch forbidden := reserved.Program.Forbidden(m.SysFlag); {
 	case !reserved.Program.May(reserved.Topic, m.Topic):
@@ -213,6 +213,15 @@ const headerGrowth = 2*12 + 1
 
 // maxOverhead is the most that a record needs besides topic, body and properties. It includes a separator and a checksum.
 const maxOverhead = commitlog.MinRecordSize + headerGrowth + 1 + commitlog.PropertyCRCSize
+
+// LeastSize returns a lower bound for the bytes of a message's record, so that a limit can be checked before the encoding.
+func LeastSize(m *message.Message) int64 {
+	properties := len(m.Properties)
+	if endsWithCRC(m.Properties) {
+		properties = max(0, properties-commitlog.PropertyCRCSize-1)
+	}
+	return int64(commitlog.MinRecordSize + len(m.Topic) + len(m.Body) + properties)
+}
 
 // CheckRoomForCRC refuses a message that needs a checksum and leaves no room for it.
 func (e *Encoder) CheckRoomForCRC(m *message.Message) error {

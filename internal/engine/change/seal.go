@@ -22,10 +22,12 @@ func (c *Change) unseal(run int) {
 	if run > 0 {
 		at = c.Runs[run-1].To
 	}
-	rest := bytes.Clone(c.Records[at:])
+	rest := c.Records[at:]
 	c.Records = c.Records[:at]
+	var record []byte // a copy, because the shorter record may overlap it
 	for len(rest) > 0 {
-		r, _ := commitlog.Decode(rest) // it was just encoded
+		record = append(record[:0], rest[:RecordSize(rest)]...)
+		r, _ := commitlog.Decode(record) // it was just encoded
 		if bytes.IndexByte(r.Properties, 0) < 0 {
 			r.Seal = commitlog.Unsealed
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -21,6 +22,7 @@ type Draft struct {
 	service *Service
 	change  *change.Change // once it has records, the first one keeps the place of the head
 	queues  []names.Queue  // of each run; a queue is created only by the commit
+	least   int64          // the sum of change.LeastSize of the records
 	keys    []idKey        // of IDs
 	body    []byte         // of the head or the trailer
 	claims  bool           // from claim to settle
@@ -65,7 +67,7 @@ func (d *Draft) Release() {
 	}
 	clear(d.IDs)
 	d.change.Release()
-	d.service, d.change = nil, nil
+	d.service, d.change, d.least = nil, nil, 0
 	d.Offsets, d.IDs, d.queues, d.keys = d.Offsets[:0], d.IDs[:0], d.queues[:0], d.keys[:0]
 	drafts.Put(d)
 }
@@ -86,14 +88,37 @@ func head(body []byte) *message.Message {
 }
 
 func (d *Draft) encode(m *message.Message) error {
+	limit, size := d.service.store.Encoder().MaxBatch, change.LeastSize(m)
+	if d.least+size > limit {
+		return &commitlog.LimitError{What: "batch", Size: d.least + size, Limit: limit}
+	}
+	d.grow(int(size), int(limit))
 	if err := d.change.Add(m, nil); err != nil {
 		return err
 	}
+	d.least += size
 	d.queues = append(d.queues, names.Queue{Topic: m.Topic, ID: m.QueueID})
-	if limit := d.service.store.Encoder().MaxBatch; !d.change.Fits(limit) {
+	if !d.change.Fits(limit) {
 		return &commitlog.LimitError{What: "batch", Size: int64(len(d.change.Records)), Limit: limit}
 	}
 	return nil
+}
+
+// grow makes room for one more record. It doubles the memory in steps that end just above the limit. The steps of append are
+// smaller, and would allocate five times the batch.
+func (d *Draft) grow(size, limit int) {
+	const extras = 256 // for a seal and longer addresses
+	c := d.change
+	if need := len(c.Records) + size + extras; need > cap(c.Records) {
+		room := max(need, limit+limit/32)
+		for room/2 >= need {
+			room /= 2
+		}
+		c.Records = append(make([]byte, 0, room), c.Records...)
+	}
+	if n := len(c.Runs); n == cap(c.Runs) {
+		c.Runs, d.queues = slices.Grow(c.Runs, n+1), slices.Grow(d.queues, n+1)
+	}
 }
 
 // CheckAgain is [change.Change.CheckAgain] for the messages that were added.
@@ -166,6 +191,9 @@ func (d *Draft) last() *change.Result { return &d.change.Results[len(d.change.Re
 // Commit stores the draft if its conditions hold. After an error it may be stored too; see Stored.
 // It waits for the disk only if the draft's change is [change.Awaited], or to report a refusal.
 func (d *Draft) Commit(ctx context.Context) error {
+	if err := d.checkIDs(); err != nil {
+		return err
+	}
 	l := d.service
 	l.committing.RLock()
 	defer l.committing.RUnlock()
@@ -235,6 +263,18 @@ func (d *Draft) createQueues(ctx context.Context) (err error) {
 		_, err = store.Encoder().Queue(d.queues[i].Topic, d.queues[i].ID)
 	}
 	return err
+}
+
+// checkIDs refuses ids that no record could hold, before they are hashed and encoded.
+func (d *Draft) checkIDs() error {
+	var size int64
+	for _, id := range d.IDs {
+		size += int64(len(id))
+	}
+	if limit := int64(d.service.store.Encoder().Dialect.MaxMessageSize); size > limit {
+		return &commitlog.LimitError{What: fmt.Sprintf("the batch's %d ids", len(d.IDs)), Size: size, Limit: limit}
+	}
+	return nil
 }
 
 func (d *Draft) addTrailer() error {

@@ -106,11 +106,12 @@ func (s *Service) CheckGroup(group string) error {
 
 // Check refuses a group and a topic that the service cannot administer.
 func (s *Service) Check(k pops.Key) error {
+	if err := names.CheckTopic(k.Topic); err != nil {
+		return err
+	}
 	switch original, from := pops.KeyOf(k.Topic, k.Name); {
 	case from != pops.FromTopic:
 		return fmt.Errorf("%s holds the group's retries; name their topic, %s", k.Topic, original.Topic)
-	case !names.Readable(k.Topic):
-		return fmt.Errorf("invalid topic %.300q: %s", k.Topic, names.Want)
 	case names.OfStore(k.Topic):
 		return fmt.Errorf("topic %s belongs to the store", k.Topic)
 	}

@@ -86,6 +86,7 @@ var backupRows = []row{
 		}
 		s.close()
 		time.Sleep(48 * time.Hour)
+		v.bucket.Reset()
 		return does(func(ctx context.Context) error { return errOf(v.Prune(ctx, 0, history.PruneOptions{})) }, func() bool { return v.bucket.Counts().Deletes > 0 })
 	})},
 }

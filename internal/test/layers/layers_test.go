@@ -88,7 +88,7 @@ func TestPackagesDoNotBringAlongWhatTheirUsersNeverAskedFor(t *testing.T) {
 		"internal/tool/convert":    ".",
 		"backup":                   tools,
 		"backup/s3":                tools,
-		"broker":                   tools,
+		"broker":                   tools + " google.golang.org/grpc",
 		"replicated":               tools,
 		"producer":                 "commitlog",
 		"consumer":                 "commitlog",

@@ -5,6 +5,7 @@ package names
 import (
 	"fmt"
 
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -27,10 +28,32 @@ func CheckGroup(group string) error {
 	return nil
 }
 
+// MaxQueueTopic limits the topic of any queue, in bytes. It is the name of a folder.
+const MaxQueueTopic = 255
+
+// CheckTopic refuses a name that no queue can have.
+func CheckTopic(topic string) error {
+	switch {
+	case len(topic) > MaxQueueTopic:
+		return fmt.Errorf("invalid topic: %s", TooLong(topic, MaxQueueTopic))
+	case !Readable(topic):
+		return fmt.Errorf("invalid topic %q: %s", topic, Want)
+	}
+	return nil
+}
+
+// Original returns the original of a stored name, for an error. It shortens a name that is far too long, and leaves that escaped.
+func Original(stored string) string {
+	if short := words.ShortText(stored); short != stored {
+		return short
+	}
+	return message.UnescapeName(stored)
+}
+
 // TooLong describes a stored name that exceeds a limit. It quotes the original name.
 func TooLong(stored string, limit int) string {
-	original, when := message.UnescapeName(stored), ""
-	if original != stored {
+	original, when := Original(stored), ""
+	if original != words.ShortText(stored) {
 		when = " after escaping"
 	}
 	return fmt.Sprintf("%.300q has %d bytes%s, the limit is %d", original, len(stored), when, limit)
