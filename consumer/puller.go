@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
@@ -246,6 +247,9 @@ func (p *Puller) Commit(ctx context.Context) error {
 
 // Committed returns the group's stored offset for a queue, or false if there is none.
 func (p *Puller) Committed(ctx context.Context, q Queue) (int64, bool, error) {
+	if len(q.Topic) > names.MaxQueueTopic {
+		return 0, false, names.CheckTopic(q.Topic)
+	}
 	offset, err := p.c.store.read(ctx, q)
 	if noOffset(err) {
 		return 0, false, nil

@@ -15,7 +15,7 @@ const version = 1
 const (
 	intervalsPerRenewal = 3
 	renewalsPerTerm     = 3
-	minRenewal          = 300 * time.Millisecond
+	minRenewal          = minTerm / renewalsPerTerm // each renewal may stay in the bucket
 	maxRenewal          = time.Minute
 	minTerm             = 5 * time.Second // a request and its retries must fit
 	maxTerm             = renewalsPerTerm * maxRenewal
