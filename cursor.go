@@ -104,6 +104,7 @@ func (c Cursor) tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
 func (c Cursor) loop(ctx context.Context, read func(context.Context) iter.Seq2[commitlog.Record, error], patient bool) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
 		err := c.store.core().Progress().CheckGroup(c.group) // it could never commit, so each loop would repeat the first record
+
 		if err == nil && len(c.queue.Topic) > names.MaxQueueTopic { // before it is copied into a key
 			err = c.store.core().CheckName(c.queue.Topic, c.queue.ID)
 		}

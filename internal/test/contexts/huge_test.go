@@ -37,6 +37,7 @@ func measure(call func() error) (uint64, error) {
 
 // Each method gets a huge text in each of its strings in turn, also in those of its structs. It may accept that or find nothing.
 func TestTheRefusalOfAHugeTextIsShortAndCheap(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	size := longtest.Size(5<<20, 32<<20)
 	texts := []string{strings.Repeat("a", size), strings.Repeat("\x01", size), "%%" + strings.Repeat("a", size)}
 	for _, huge := range texts[:longtest.Size(1, len(texts))] {
@@ -151,8 +152,12 @@ func soundArguments(f reflect.Type) (args []reflect.Value) {
 func soundValue(t reflect.Type) reflect.Value {
 	v := reflect.New(t).Elem()
 	for _, sound := range []any{
-		"T", queue, newMessage("T", "d"), []*message.Message{newMessage("T", "d"), newMessage("T", "e")}, &workqueue.PutOptions{},
-		rocketstore.GetRequest{Topic: "T"}, []rocketstore.GetRequest{{Topic: "T"}}, rocketstore.QueryRequest{Topic: "T", Key: "k"},
+		"T", queue, newMessage("T", "d"),
+		[]*message.Message{newMessage("T", "d"), newMessage("T", "e")},
+		&workqueue.PutOptions{},
+		rocketstore.GetRequest{Topic: "T"},
+		[]rocketstore.GetRequest{{Topic: "T"}},
+		rocketstore.QueryRequest{Topic: "T", Key: "k"},
 		producer.Selector(producer.ByKey), producer.Callback(func(producer.Result, error) {}), workqueue.Every(time.Hour), &rocketstore.Batch{},
 	} {
 		if s := reflect.ValueOf(sound); s.Type().AssignableTo(t) && t != reflect.TypeFor[any]() {

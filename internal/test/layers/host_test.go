@@ -1,6 +1,8 @@
 package layers_test
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,12 +36,12 @@ func stateOfHost(t *testing.T, packages []string) string {
 	t.Helper()
 	host, err := os.ReadFile("testdata/host.go")
 	require.NoError(t, err)
-	imports := "import (\n"
+	imports := []byte("import (\n")
 	for _, pkg := range packages {
-		imports += "\t_ \"" + pkg + "\"\n"
+		imports = fmt.Appendf(imports, "\t_ %q\n", pkg)
 	}
 	program := filepath.Join(t.TempDir(), "host.go")
-	require.NoError(t, os.WriteFile(program, []byte(strings.Replace(string(host), "import (\n", imports, 1)), 0o600))
+	require.NoError(t, os.WriteFile(program, bytes.Replace(host, []byte("import (\n"), imports, 1), 0o600))
 	state, err := exec.CommandContext(t.Context(), "go", "run", program).CombinedOutput()
 	require.NoError(t, err, "%s", state)
 	return string(state)
