@@ -15,13 +15,13 @@ const version = 1
 const (
 	intervalsPerRenewal = 3
 	renewalsPerTerm     = 3
-	minRenewal          = 300 * time.Millisecond
+	minRenewal          = minTerm / renewalsPerTerm // each renewal may stay in the bucket
 	maxRenewal          = time.Minute
 	minTerm             = 5 * time.Second // a request and its retries must fit
 	maxTerm             = renewalsPerTerm * maxRenewal
 )
 
-// Claim is the content of the object, as JSON.
+// Claim is the content of one object, as JSON.
 type Claim struct {
 	Version int    `json:"version"`
 	Store   string `json:"store"`           // the identity
