@@ -103,6 +103,7 @@ func TestBenchNamesWhatItRefuses(t *testing.T) {
 		"--interval 1s":               "add --for",
 		"--iodepth 0":                 `"0" is not a whole number from 1 to 1024`,
 		"--ramp -1s":                  "--ramp is -1s",
+		"--html --json":               "--html needs the name of a file",
 		"--csv .":                     "name a file",
 		"--csv x --html x":            "give each its own file",
 	} {
@@ -123,6 +124,13 @@ func benchOutput(t *testing.T, args ...string) string {
 func TestBenchListsCasesWithTheirOptions(t *testing.T) {
 	require.Regexp(t, `^store/op=put/\S+/prealloc=on +Sparse\nstore/op=put/\S+/prealloc=off +Sparse\n$`, benchOutput(t, "--list", "--prealloc", "on,off"))
 	require.Regexp(t, `^device/how=aio/op=randread/size=4096/iodepth=4 .*\n$`, benchOutput(t, "--list", "--case", "aio.*randread", "--iodepth", "4"))
+}
+
+func TestBenchTakesAllValuesOfARepeatedFlag(t *testing.T) {
+	status, out, errOut := call(t, "bench", "--list", "--case", "put", "--writers", "1", "--writers", "32")
+	require.Equal(t, cli.StatusFine, status)
+	require.Regexp(t, `writers=1\b.*\n.*writers=32\b`, out)
+	require.Empty(t, errOut)
 }
 
 func TestBenchRunsChosenCasesAndShowsDashes(t *testing.T) {

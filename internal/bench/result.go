@@ -78,7 +78,7 @@ func Figures() []Figure {
 		{"p999", "p999", "p999-ns", func(r Result) float64 { return positive(r.P999) }, timeLabel},
 		{"max", "max", "max-ns", func(r Result) float64 { return positive(r.Max) }, timeLabel},
 		{"cpuPerOp", "cpu/op", "cpu-ns/op", func(r Result) float64 { return positive(r.CPU) / positive(r.Ops) }, timeLabel},
-		{"syncsPerSecond", "syncs/s", "syncs/s", func(r Result) float64 { return syncsOf(r) / positive(r.Seconds) }, digits},
+		{"syncsPerSecond", "syncs/s", "syncs/s", func(r Result) float64 { return r.Rate * syncsOf(r) / positive(r.Ops) }, digits},
 		{"opsPerSync", "ops/sync", "ops/sync", func(r Result) float64 { return float64(r.Ops) / positive(syncsOf(r)) }, digits},
 		{"writtenPerByte", "written", "written/body", writtenOf, digits},
 	}

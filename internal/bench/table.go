@@ -144,7 +144,7 @@ func verdictCells(x Result) []string {
 	case len(rows) > 0:
 		verdict += ", equal to " + strings.Join(rows, ",")
 	}
-	if x.High > 100*x.Low { // as with two rounds
+	if isTooWide(x.Low, x.High) {
 		return []string{digits(x.Ratio), "too wide", verdict}
 	}
 	return []string{digits(x.Ratio), digits(x.Low) + ".." + digits(x.High), verdict}

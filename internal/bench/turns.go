@@ -219,7 +219,8 @@ func (t *trial) finishRound(length time.Duration) {
 	}
 	logged := t.round.times.Count() * (t.run.Bytes + recordOverhead)
 	if t.family.segments == 0 && strings.Contains(t.Name, "segment-size=") && logged < t.setup.segment {
-		r.Notes = append(r.Notes, "filled no segment: raise --each")
+		needed := time.Duration(float64(length) * float64(t.setup.segment) / float64(max(logged, 1)))
+		r.Notes = append(r.Notes, fmt.Sprintf("filled no segment: raise --each above %v", needed.Truncate(time.Second)+time.Second))
 	}
 	t.result, t.run = r, nil
 }

@@ -76,7 +76,7 @@ func TestNoiseAloneRarelyMakesADifferenceWithAnyNumberOfRounds(t *testing.T) {
 				all[i%2].Rates = append(all[i%2].Rates, math.Exp(0.3*random.NormFloat64()))
 			}
 			compare(all)
-			if all[1].Verdict != "equal" {
+			if v := all[1].Verdict; v == "faster" || v == "slower" {
 				differ++
 			}
 		}
@@ -88,6 +88,9 @@ func TestALargeDifferenceInTooFewRoundsIsNotCalledEqual(t *testing.T) {
 	all := []Result{{Rate: 100, Rates: []float64{90, 110}}, {Rate: 900, Rates: []float64{1200, 600}}}
 	compare(all)
 	require.Equal(t, []string{"9.00", "too wide", "unclear"}, verdictCells(all[1]))
+	all[1] = Result{Rate: 110, Rates: []float64{130, 90}}
+	compare(all)
+	require.Equal(t, []string{"1.10", "too wide", "unclear"}, verdictCells(all[1]))
 }
 
 // BenchmarkVerdicts compares real puts with themselves, and with puts whose syncs take a fifth longer. It reports the share of

@@ -13,6 +13,9 @@ const leastNoise = 0.03
 // mostEqual is the largest ratio that is still called equal. Beyond it, the rounds were only too few or too noisy.
 const mostEqual = 1.5
 
+// isTooWide reports whether a range says nothing, as with two rounds.
+func isTooWide(low, high float64) bool { return high > 100*low }
+
 // ratioRange returns the range that holds the true ratio of two variants with a confidence of 99 %. Both have a rate for each of at
 // least two rounds.
 //
@@ -51,7 +54,7 @@ func compare(all []Result) {
 				verdict = "faster"
 			case high < 1:
 				verdict = "slower"
-			case max(r.Rate/all[j].Rate, all[j].Rate/r.Rate) > mostEqual:
+			case max(r.Rate/all[j].Rate, all[j].Rate/r.Rate) > mostEqual, isTooWide(low, high):
 				verdict = "unclear"
 			default:
 				r.EqualTo = append(r.EqualTo, j+1)

@@ -43,7 +43,7 @@ func checkRepeats(a *cli.App, cmd *cobra.Command, args []string) error {
 			return &selection.Error{Flag: f.Name, Err: selection.ErrEmpty}
 		}
 		switch f.Value.(type) {
-		case pflag.SliceValue, *Peers, *Several[string], *Several[int32], *Several[int64]:
+		case pflag.SliceValue, Collector, *Peers, *Several[string], *Several[int32], *Several[int64]:
 			return nil
 		}
 		earlier, repeated := seen[f.Name]
@@ -70,3 +70,15 @@ func namesData(cmd *cobra.Command, flag string) bool {
 	}
 	return flag == "body" && cmd.Name() == "put"
 }
+
+// Collector is a flag that keeps the values of all its uses.
+type Collector func(value string) error
+
+// Set adds a value.
+func (c Collector) Set(value string) error { return c(value) }
+
+// String returns no default.
+func (Collector) String() string { return "" }
+
+// Type names the value in the help.
+func (Collector) Type() string { return "list" }

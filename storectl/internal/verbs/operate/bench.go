@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/bench"
 	"github.com/rocketstore/rocketstore/internal/bench/tune"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -79,7 +81,9 @@ Hosts and warnings go to standard error.`,
 			return runBench(cmd.Context(), a, &f)
 		},
 	}
-	f.options.Values.DefineFlags(cmd.Flags().Func)
+	f.options.Values.DefineFlags(func(name, usage string, add func(string) error) {
+		cmd.Flags().Var(flags.Collector(add), name, usage)
+	})
 	cmd.Flags().DurationVar(&f.each, "each", 0, "how long a case runs in a round (default 1s); the default run takes 200 times as long (default 300ms)")
 	cmd.Flags().BoolVar(&f.all, "all", false, "measure the full table of cases")
 	cmd.Flags().StringVar(&f.html, "html", "", "write an HTML report with plots to this file")
@@ -135,6 +139,9 @@ func (f *benchFlags) validate(a *cli.App) error {
 	}
 	for _, file := range [][2]string{{"--html", f.html}, {"--csv", f.csv}} {
 		flag, name := file[0], file[1]
+		if strings.HasPrefix(name, "--") {
+			return fmt.Errorf("%s needs the name of a file, but the flag %s follows it", flag, name)
+		}
 		if _, err := os.Stat(filepath.Dir(name)); name != "" && err != nil {
 			return fmt.Errorf("%s needs an existing directory: %w", flag, err)
 		}

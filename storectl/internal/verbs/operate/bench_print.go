@@ -34,6 +34,9 @@ func (p *benchProgress) announce(what string, length time.Duration) {
 // show redraws one line on a terminal, and prints a line every ten seconds elsewhere.
 func (p *benchProgress) show(what string) {
 	text := fmt.Sprintf("%v of about %v: %s", time.Since(p.began).Round(time.Second), p.length, what)
+	if time.Since(p.began) > p.length+time.Second {
+		text = fmt.Sprintf("%v, longer than expected: %s", time.Since(p.began).Round(time.Second), what)
+	}
 	switch since := time.Since(p.shown); {
 	case p.bar != nil && since >= 200*time.Millisecond:
 		p.bar.Describe(fmt.Sprintf("%-74.74s", text))
