@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/test/reporttest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -47,5 +48,16 @@ func TestAHugeFileIsRefusedWithItsNameAndLimit(t *testing.T) {
 			require.NotEqual(t, cli.StatusFine, status)
 			require.Regexp(t, filepath.Base(file)+".* the limit of "+tt.limit+" MiB", out+errOut)
 		})
+	}
+}
+
+func TestAnErrorShortensAHugeArgument(t *testing.T) {
+	t.Parallel()
+	dir, huge := reporttest.BadDayStore(t), strings.Repeat("ü", 50_000)
+	for _, args := range [][]string{{"get", dir, "-t", huge, "--key", "k"}, {"get", dir, "--key", huge}, {"check", huge}, {"check", huge, "--json"}} {
+		status, _, errOut := call(t, args...)
+		require.Positive(t, status)
+		require.Contains(t, errOut, " more bytes]")
+		require.Less(t, len(errOut), 8<<10)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"unicode/utf16"
 
@@ -42,6 +43,16 @@ func TestListsOfKeysAreReadAsPeopleSaveThem(t *testing.T) {
 		"\xff\xfe": "empty", "a\r\n\xb6\xa9": "line 2", "PK\x03\x04": "line 1", "\xff\xfea\x00b": "line 1",
 	} {
 		_, err := keysFrom(t, []byte(text))
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestAnotherTextIsNoListOfKeys(t *testing.T) {
+	for text, want := range map[string]string{
+		"a\n" + strings.Repeat("x", 40_000):          "line 2 has 40000 bytes",
+		strings.Repeat("12:00 INFO started\n", 2000): "more than 1000 of the first 1001 lines have spaces",
+	} {
+		_, err := selection.ParseKeys([]byte(text))
 		require.ErrorContains(t, err, want)
 	}
 }

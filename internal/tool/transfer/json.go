@@ -85,12 +85,12 @@ func (j *jsonReader) explain(err error) error {
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Errorf("line %d: %w", j.lineAt(j.size), errTruncated)
+	case errors.Is(err, errLongLine):
+		return fmt.Errorf("line %d: %w", j.lineAt(j.size), errLongLine)
 	case isSyntax:
 		return fmt.Errorf("line %d: invalid JSON: %w; %w", j.lineAt(syntax.ByteOffset), syntax.Err, errNoExport)
 	case errors.Is(err, textfile.ErrNotText):
 		return fmt.Errorf("%w; %w", errors.Unwrap(err), errNoExport)
-	case errors.Is(err, errLongLine):
-		return fmt.Errorf("line %d: %w", j.lineAt(j.size), errLongLine)
 	}
 	return err
 }

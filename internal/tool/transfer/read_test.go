@@ -125,9 +125,10 @@ func (endless) Read(p []byte) (int, error) { return copy(p, bytes.Repeat([]byte(
 
 func TestAnOversizedMessageIsRefusedBeforeItsEnd(t *testing.T) {
 	longtest.Only(t)
-	for _, start := range []string{`[{"record":"`, "\x40\x00\x00\x00\xda\xa3\x20\xa7"} {
+	for _, start := range []string{`[{"record":"`, `{"record":"`, "\x40\x00\x00\x00\xda\xa3\x20\xa7"} {
 		_, err := readAll(io.MultiReader(strings.NewReader(start), endless{}))
 		require.ErrorIs(t, err, ErrTooLarge)
+		require.NotContains(t, err.Error(), "invalid JSON")
 	}
 }
 

@@ -71,6 +71,7 @@ func (a *App) Unconfirmed(n int64) {
 
 // Remark prints a hint without changing the exit status.
 func (a *App) Remark(text string) {
+	text = shortened(text)
 	if a.JSON {
 		a.RemarkJSON(map[string]map[string]string{"remark": {"text": text}})
 		return
@@ -110,7 +111,7 @@ func (a *App) ErrorText(err error) string {
 
 // Complain prints an error without changing the exit status.
 func (a *App) Complain(err error) {
-	p := problem{Text: a.ErrorText(err)}
+	p := problem{Text: shortened(a.ErrorText(err))}
 	if errors.Is(err, rocketstore.ErrDiskFull) {
 		p.Text = "disk full: " + strings.TrimPrefix(p.Text, "disk full: ") +
 			"\nfree some space on that disk; if a store fills it, storectl expire deletes its oldest messages"
@@ -125,6 +126,21 @@ func (a *App) Complain(err error) {
 	for line := range strings.SplitSeq(p.Text, "\n") {
 		fmt.Fprintln(a.Err, a.paint(a.ErrTerminal, finding.Error, "storectl:"), Printable(line))
 	}
+}
+
+// shortened leaves out the middle of each line that is too long to be read, because it repeats a huge name or argument.
+func shortened(text string) string {
+	const longest, kept = 16 << 10, 400 // bytes; a command that a message prints fits
+	if len(text) <= longest {
+		return text
+	}
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		if len(line) > longest {
+			lines[i] = strings.ToValidUTF8(fmt.Sprintf("%s[%d more bytes]%s", line[:kept], len(line)-2*kept, line[len(line)-kept:]), "")
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // PlaceOf returns the place in a store that an error finds damaged, or in contradiction to an option.

@@ -173,7 +173,7 @@ func (f *finder) search(ctx context.Context, a *cli.App, d *read.Dir, keep func(
 				f.loss = f.lossOf(ctx, d, l)
 			}
 		}
-		f.reportUnmetKeys(a)
+		f.reportUnmetKeys(ctx, a)
 	}
 }
 
@@ -207,12 +207,12 @@ func noRecord(loss string) error {
 }
 
 // reportUnmetKeys names the keys without a match at the end of a search.
-func (f *finder) reportUnmetKeys(a *cli.App) {
+func (f *finder) reportUnmetKeys(ctx context.Context, a *cli.App) {
 	switch f.way() {
 	case "key": // each has had its own lookup
 	case "":
 		for _, key := range f.Chosen.AllKeys {
-			if !f.Chosen.IsMet(key) {
+			if ctx.Err() == nil && !f.Chosen.IsMet(key) {
 				a.Missing(fmt.Errorf("--key %s: %w", key, errNoRecord))
 			}
 		}
