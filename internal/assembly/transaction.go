@@ -28,7 +28,7 @@ func (e Engine) String() string { return [...]string{"by directory", "stateTable
 // EndTransaction is rocketstore.Store.EndTransaction.
 func (s *Store) EndTransaction(ctx context.Context, e transaction.End) (change.Result, error) {
 	res, err := s.StartEndTransaction(ctx, e)
-	if err == nil || errors.Is(err, transaction.ErrAlreadyEnded) {
+	if transaction.RestsOnLog(err) {
 		err = cmp.Or(s.AwaitStarted(ctx), err)
 	}
 	return res, err

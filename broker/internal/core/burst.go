@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
@@ -150,7 +149,7 @@ func (b *Burst) store(ticket *sequencer.Ticket) {
 	b.sends.finishAll(time.Since(began), unsynced, b.results)
 	for _, end := range b.ends {
 		err := b.results[end.place].Err
-		if err == nil || errors.Is(err, rocketstore.ErrAlreadyEnded) {
+		if transaction.RestsOnLog(err) {
 			err = cmp.Or(unsynced, err)
 		}
 		b.results[end.place].Err = b.core.Transactions.answerEnd(&end.EndRequest, err)

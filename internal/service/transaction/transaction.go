@@ -77,3 +77,7 @@ func Pin(rd *reader.Reader, physical int64, d service.Deletion, live *service.Li
 	}
 	return nil
 }
+
+// RestsOnLog reports whether the result of [Engine.End] may be told only once the log is durable. That includes "already ended",
+// because the other end may still wait for its sync.
+func RestsOnLog(err error) bool { return err == nil || errors.Is(err, ErrAlreadyEnded) }
